@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// An account records how much of each pool one holder uses. Accounts are computed from the records, so they are not stored. They are kept
-// at every level, but limit nothing below level.Shares.
+// A pool is a limited resource of the state, such as sessions or retained bytes. An account records how much of each pool one holder uses.
+// Accounts are computed from the other records and are not stored. They exist at every level, but limit nothing below level.Shares.
 
 // HolderKind says what a Holder is. The numbers are stored.
 type HolderKind uint8
@@ -20,7 +20,7 @@ type HolderKind uint8
 const (
 	UnknownHolder  HolderKind = iota // holds the retained messages and queues that were created below level.Shares
 	UserHolder                       // a user; all anonymous clients are the user without a name
-	OperatorHolder                   // operators and programs that embed a node; with a name, the one queue of that name
+	OperatorHolder                   // operators and programs that embed a node; if Name is set, the holder of just that work queue
 	BridgeHolder                     // a bridge, which holds the messages that it has retained
 )
 
@@ -33,7 +33,7 @@ type Holder struct {
 // maxHolderName bounds the length of a user's name in a record, so that the name fits into messageOverhead.
 const maxHolderName = 128
 
-// UserNamed returns the holder of a user. A long name is cut off, and ends with its hash.
+// UserNamed returns the holder for a user. A name longer than maxHolderName is shortened, and a hash of the full name is appended.
 func UserNamed(name string) Holder {
 	if len(name) > maxHolderName {
 		sum := sha256.Sum256([]byte(name))
@@ -66,21 +66,21 @@ func (h Holder) String() string {
 	return h.Name
 }
 
-// Amounts has a number for each pool.
+// Amounts holds one number for each pool.
 type Amounts [Pools]int64
 
 // account records how much of each pool a holder uses.
 type account struct {
 	Holder
 	held   Amounts
-	quota  *quota // nil for most
-	parked int    // bytes, see maxParkedTotal
-	pins   int    // sessions and running commands that refer to it, even if it holds nothing
+	quota  *quota // nil unless an operator has set a quota
+	parked int    // bytes of parked messages, see maxParkedTotal
+	pins   int    // sessions and running commands that refer to the account; it is not removed while there are any
 }
 
 func (a *account) add(p Pool, n int) { a.held[p] += int64(n) }
 
-// accounts has the accounts that are in use.
+// accounts holds the accounts that are in use.
 type accounts struct {
 	byHolder map[Holder]*account
 	quotas   int // number of accounts that have a quota
@@ -127,7 +127,7 @@ func (m *Machine) owner(a *account) *account {
 // holderMark is the prefix of a record that names its holder. No other record begins with these bytes.
 var holderMark = []byte{0, 0, 0}
 
-// appendHolder appends the holder with which a record begins, unless the account is nil or its holder unknown.
+// appendHolder appends the account's holder as the prefix of a record. It appends nothing if the account is nil or its holder unknown.
 func appendHolder(dst []byte, a *account) []byte {
 	if a == nil || a.Kind == UnknownHolder {
 		return dst
@@ -135,7 +135,7 @@ func appendHolder(dst []byte, a *account) []byte {
 	return appendString(append(append(dst, holderMark...), byte(a.Kind)), a.Name)
 }
 
-// holder reads what appendHolder may have written.
+// holder reads the prefix that appendHolder wrote. If there is none, it returns the unknown holder.
 func (l *loader) holder() (h Holder) {
 	d := &l.decoder
 	if rest, named := bytes.CutPrefix(d.Rest, holderMark); named && l.machine.level >= level.Shares {

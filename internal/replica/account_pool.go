@@ -6,10 +6,10 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// Pool is a bounded part of the state that clients fill. The numbers are stored.
+// Pool is a limited resource of the state that clients use up. The numeric values are stored in records.
 type Pool uint8
 
-// The pools. See Limits for what counts.
+// The pools. Limits describes what counts towards each.
 const (
 	PoolConnections Pool = iota
 	PoolSessions
@@ -23,7 +23,7 @@ const (
 	PoolDirect // direct messages, charged to their senders; they share the limit of PoolWaiting
 	PoolDirectBytes
 
-	Pools // how many there are
+	Pools // the number of pools
 )
 
 var poolNames = [Pools]string{
@@ -34,7 +34,7 @@ var poolNames = [Pools]string{
 // String returns the name that operators see.
 func (p Pool) String() string { return poolNames[p] }
 
-// Size returns the limit of a pool. That of PoolConnections is for each node.
+// Size returns the limit of a pool. The limit of PoolConnections applies to each node separately.
 func (l *Limits) Size(p Pool) int64 {
 	return int64([Pools]int{
 		l.Connections, l.Sessions, l.SessionBytes, l.SubscriptionBytes, l.Retained, l.RetainedBytes, l.WorkQueues,
@@ -42,7 +42,7 @@ func (l *Limits) Size(p Pool) int64 {
 	}[p])
 }
 
-// maxCountReserve bounds the reserve of the pools that count items, so that a single user can still have a million of 2²⁰ items.
+// maxCountReserve bounds the reserve (see share.Pool) of pools that count items, so that one user can hold a million of 2²⁰ items.
 const maxCountReserve = 1 << 15
 
 func countPool(size, used int) share.Pool {
@@ -62,8 +62,8 @@ type excess struct {
 
 func (e excess) found() bool { return e.holder != nil }
 
-// exceeds checks whether the account may grow in a pool. More is how much the pool grows, and own how much the account grows. The two
-// differ if something changes its holder or is shared. A request that grows neither is always allowed.
+// exceeds checks a request against the account's share and quota in a pool. More is how much the pool grows, and own how much the account
+// grows. The two differ if an item changes its holder or is shared. A request that grows neither is always allowed.
 func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) excess {
 	if m.level < level.Shares || more <= 0 && own <= 0 {
 		return excess{}
@@ -82,7 +82,7 @@ func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) ex
 	return excess{}
 }
 
-// allows reports whether there is no excess. Otherwise it counts the refusal, and the caller tells the client.
+// allows reports whether e is empty. If not, it counts the refusal, and the caller must tell the client.
 func (m *Machine) allows(e excess) bool {
 	if e.found() {
 		reason := loss.ShareRefused
@@ -94,12 +94,12 @@ func (m *Machine) allows(e excess) bool {
 	return !e.found()
 }
 
-// exceedsSubscriptions checks the account's share for cost more bytes of subscriptions.
+// exceedsSubscriptions checks whether the account's share and quota allow its subscriptions to grow by cost bytes.
 func (m *Machine) exceedsSubscriptions(a *account, cost int) excess {
 	return m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), cost, cost)
 }
 
-// chargeSubscription counts a subscription, cursor or membership of a session. The cost is negative for one that ends.
+// chargeSubscription charges a session's account for a subscription, cursor or queue membership. A negative cost releases the charge.
 func (m *Machine) chargeSubscription(s *session, cost int) {
 	m.sessions.subscriptionBytes += cost
 	s.subscriptionBytes += cost

@@ -11,7 +11,7 @@ import (
 // Special values of a quota.
 const (
 	NoQuota   = math.MaxInt64 // only the user's share applies
-	SameQuota = -1            // in SetQuota: it stays as it is
+	SameQuota = -1            // in SetQuota, leaves the pool's quota unchanged
 )
 
 // AllAmounts returns the same amount for each pool.
@@ -22,14 +22,14 @@ func AllAmounts(n int64) (all Amounts) {
 	return all
 }
 
-// SetQuota limits what a user may hold in the whole cluster. It is an operator's command. A quota never raises a share, and nothing is
-// removed if the user already holds more. The outcome is Full if the number of other users with quotas has reached Limits.Entries.
+// SetQuota limits what a user may hold in the whole cluster. It is an operator's command. A quota can only lower what the user's share
+// allows. Nothing is removed if the user already holds more. The outcome is Full if Limits.Entries other users already have quotas.
 type SetQuota struct {
 	User   string // the name of a Holder; empty for anonymous clients
 	Limits Amounts
 }
 
-// quota has a user's quotas, of which at least one is not NoQuota.
+// quota holds a user's quota for each pool. At least one of them differs from NoQuota.
 type quota struct {
 	recordState
 	user   string
@@ -107,12 +107,12 @@ func (l *loader) quota() record {
 	return a.quota
 }
 
-// AccountView says what a holder holds, and may hold.
+// AccountView reports a holder's usage and quotas.
 type AccountView struct {
 	Holder
 	Held    Amounts
 	Quota   Amounts // NoQuota where there is none
-	Fullest int64   // the largest part of a pool or a quota that it holds, in millionths
+	Fullest int64   // the holder's highest usage of any pool or quota, in millionths of the limit
 }
 
 func (m *Machine) viewAccount(a *account) AccountView {
@@ -131,12 +131,12 @@ func (m *Machine) ViewAccount(h Holder) AccountView {
 	return m.viewAccount(cmp.Or(m.accounts.byHolder[h], &account{Holder: h}))
 }
 
-// ViewAccounts returns the fullest accounts, up to the number most, and the number of all accounts.
+// ViewAccounts returns the accounts with the highest Fullest, and the number of all accounts. Most limits the length of the list.
 func (m *Machine) ViewAccounts(most int) (list []AccountView, all int) {
 	order := func(a, b AccountView) int {
 		return cmp.Or(cmp.Compare(b.Fullest, a.Fullest), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	}
-	cut := false // the list was cut, so it begins with the fullest accounts so far, sorted
+	cut := false // true once the list was shortened; it then begins with the fullest accounts so far, sorted
 	for _, a := range m.accounts.byHolder {
 		if v := m.viewAccount(a); !cut || order(v, list[most-1]) < 0 {
 			list = append(list, v)

@@ -6,16 +6,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// A session is charged to the user of its last connection, with its will, its subscriptions and what waits for it.
+// A session is charged to the user of its last connection. The charge includes its will, subscriptions and queued deliveries.
 
-// heldBy reports whether the session counts as the account's own when a new connection replaces it. A session without a user from below
-// level.Shares counts for any account, because it may date from before sessions recorded their users.
+// heldBy reports whether the session counts as the account's own when a new connection replaces it. A session that has no user and was
+// connected below level.Shares counts for any account, because it may be from a time when sessions did not record their users.
 func (s *session) heldBy(a *account) bool {
 	return s != nil && (s.account == a || s.user == "" && !s.anonymous)
 }
 
-// BarredBy reports whether the CONNECT must be refused because a session of the given user has its client ID. Anonymous clients cannot
-// reserve an ID, or anybody could lock a user out.
+// BarredBy reports whether the CONNECT must be refused because a session of the given user has its client ID. A session of an anonymous
+// client never reserves its client ID, because then anybody could lock a user out.
 func (c *Connect) BarredBy(user string) bool { return c.Bound && user != "" && user != c.User }
 
 // Bars reports whether the CONNECT would be Refused because its client ID is bound to another user.
@@ -42,14 +42,14 @@ func (m *Machine) willPool() share.Pool {
 }
 
 // exceedsResume checks whether the account has room for the contents of another user's session. If not, the client gets a new session.
-// Otherwise two users could pass sessions to each other until the pools are full, and one could push the other over its quota.
+// Without this check, two users could pass sessions to each other until the pools are full, or push each other over their quotas.
 func (m *Machine) exceedsResume(a *account, s *session) excess {
 	if s.heldBy(a) {
 		return excess{}
 	}
 	var waiting, size int
 	for _, p := range s.queue.from(0) {
-		if !p.body.message.Direct { // see discardDirect
+		if !p.body.message.Direct { // direct messages are discarded when the user changes
 			waiting++
 			size += p.ownBytes() + deliveryOverhead + oneIf(!p.body.claims.has(a))*p.body.message.size()
 		}
@@ -88,7 +88,7 @@ func (m *Machine) chargeConnection(s *session, sign int) {
 	s.account.add(PoolConnections, sign)
 }
 
-// changeUser passes a session to another user, before its new connection is counted.
+// changeUser transfers a session to another user. It must be called before the session's new connection is charged.
 func (m *Machine) changeUser(s *session, user string, a *account) {
 	m.discardDirect(s)
 	m.chargeSession(s, -1)

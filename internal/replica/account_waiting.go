@@ -7,15 +7,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// A delivery is charged to the user of its session, a job to the owner of its queue, and a direct message to its sender. Each counts
-// its overhead, and the message counts once for each holder, however many of its sessions and queues wait for it.
+// A delivery is charged to the user of its session, a job to the owner of its queue, and a direct message to its sender. The overhead is
+// charged for every delivery or job. The message itself is charged once per holder, however many of its sessions and queues wait for it.
 
-// claims counts the deliveries and jobs of one message by account. Most messages have only one account, so the first needs no map.
+// claims counts the deliveries and jobs of one message by account. Most messages have one account, which is stored without a map.
 type claims struct {
 	first  *account // nil if count is 0
 	others map[*account]int32
-	count  int32 // of first
-	peak   int32 // the largest size that others has had
+	count  int32 // deliveries and jobs of the account first
+	peak   int32 // the highest number of entries that the map others has had
 }
 
 func (c *claims) has(a *account) bool { return c.first == a || c.others[a] > 0 }
@@ -44,14 +44,14 @@ func (c *claims) add(a *account, sign int) (only bool) {
 	delete(c.others, a)
 	if left := int32(len(c.others)); left == 0 {
 		c.others, c.peak = nil, 0
-	} else if c.peak > 8 && 3*left < c.peak { // a map keeps its memory, and one disconnected session may keep the message for days
+	} else if c.peak > 8 && 3*left < c.peak { // copy the map to free memory: the message may stay queued for days
 		c.others, c.peak = maps.Collect(maps.All(c.others)), left
 	}
 	return true
 }
 
-// payer returns the account that pays for a delivery of the body, and the pool that counts deliveries. The pool after that one counts their
-// bytes.
+// payer returns the account that is charged for a delivery of the body, and the pool p that counts such deliveries. The pool p+1 counts
+// their bytes.
 func (b *body) payer(recipient *account) (*account, Pool) {
 	if b.sender != nil {
 		return b.sender, PoolDirect
@@ -72,7 +72,7 @@ func (m *Machine) chargeWaiting(recipient *account, b *body, own, sign int) {
 	}
 }
 
-// waitingPools returns the state of Limits.Queued and Limits.QueuedBytes.
+// waitingPools returns the size and usage of the pools that Limits.Queued and Limits.QueuedBytes bound.
 func (m *Machine) waitingPools() (count, bytes share.Pool) {
 	bytes = bytePool(m.limits.QueuedBytes, m.counts.QueuedBytes)
 	bytes.Used += int64(m.counts.Queued) * deliveryOverhead
@@ -90,7 +90,7 @@ func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess
 	return cmp.Or(m.exceeds(a, p, count, n, n), m.exceeds(a, p+1, bytes, own+oneIf(b.uses == 0)*size, own+oneIf(!b.claims.has(a))*size))
 }
 
-// exceedsDelivery checks the shares for one more delivery to a session. The sender of a direct message may also use only its share of that
+// exceedsDelivery checks the shares for one more delivery to a session. For a direct message it also checks the sender's share of that
 // session's queue.
 func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 	if e := m.exceedsWaiting(s.account, b, 1, own); e.found() || b.sender == nil {
@@ -101,8 +101,8 @@ func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
 }
 
-// exceedsJobs checks the shares for n more jobs of a message. All work queues together may use the pool of deliveries except its reserve.
-// So sessions always have room that queues cannot take, even queues of the same user.
+// exceedsJobs checks the shares for n more jobs of a message. Work queues may not use the reserve of the pool of deliveries. So sessions
+// always have some room that work queues cannot take, even if the queues belong to the same user.
 func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
 	count, bytes := m.waitingPools()
 	count = countPool(int(count.Size-count.Reserve), m.counts.WorkMessages+m.counts.WorkDead)

@@ -104,7 +104,7 @@ type BanEntry struct {
 	Until  int64 // when it expires, on the clock of Result.Time; MaxInt64: never
 	Reason string
 	Node   int    // the member that submitted it
-	Index  uint64 // of the transaction
+	Index  uint64 // index of the transaction that set the ban
 }
 
 // bans holds the active bans. The brokers enforce them, because the state machine knows neither users nor addresses.

@@ -26,23 +26,23 @@ const (
 type BridgeSpec struct {
 	Name    string
 	Config  string   // the state machine does not interpret it
-	Sends   bool     // the bridge has a position in the stream
-	Filters []string // match the messages that it sends
+	Sends   bool     // the bridge sends messages to the remote system, and so has a position in the stream
+	Filters []string // topic filters of the messages that the bridge sends
 }
 
-// Bridge is the replicated state of a connection to a remote system (docs/bridges.md). One node at a time owns the bridge, and sends the
-// stream from its position.
+// Bridge is the replicated state of a connection to a remote system (docs/bridges.md). One node at a time owns the bridge. The owner sends
+// the messages of the stream to the remote system, starting at the bridge's position.
 type Bridge struct {
 	BridgeSpec
 	Paused bool
-	Term   uint64 // index of the owner's claim; 0: nobody owns the bridge
-	Owner  int    // 0 without a Term
-	Place  uint64 // the first index that it has not finished; 0 unless it Sends
-	Lost   uint64 // how many indexes it has skipped in all
-	Losses []Loss // the latest ones, oldest first
+	Term   uint64 // index of the transaction with which the owner claimed the bridge; 0 if there is no owner
+	Owner  int    // member number of the owner; 0 if Term is 0
+	Place  uint64 // the first index that the bridge has not finished sending; 0 if Sends is false
+	Lost   uint64 // total number of indexes that the bridge has skipped
+	Losses []Loss // the most recently skipped ranges, oldest first
 	Note   string // data that an owner leaves for the next one
 
-	InStepAt uint64 // the last index at which its copies of the remote retained messages were current; 0: never
+	InStepAt uint64 // the last index at which the local copies of the remote retained messages were current; 0: never
 }
 
 // Loss is a range of indexes that a bridge has skipped.
@@ -58,14 +58,14 @@ type LossCause byte
 const (
 	ByOperator LossCause = iota
 	AtLimit              // the backlog was too large
-	Gone                 // no member has them
+	Gone                 // no member has the indexes in its history any more
 	lossCauses
 )
 
 // Bridges is an immutable view of all bridges.
 type Bridges struct {
-	All  []Bridge // by name
-	Held uint64   // the lowest position; 0 if there is none
+	All  []Bridge // sorted by name
+	Held uint64   // the lowest position of any bridge that sends; 0 if there is none
 }
 
 // Offset is a position in a source of the remote system, such as a Kafka partition. Offsets are compared element by element.
@@ -88,17 +88,17 @@ func RefusedTopics(name string) string { return RefusedPrefix + name + "/" }
 type bridges struct {
 	byName  map[string]*bridge
 	filters topic.Trie[*bridge, struct{}]
-	view    *Bridges // nil after a change
+	view    *Bridges // cached result of Machine.Bridges; nil after a change
 }
 
 // bridge is a bridge in the state.
 type bridge struct {
 	recordState
 	Bridge
-	offsets   map[string]Offset   // the last one that took effect, by source
-	inStep    bool                // each Advance updates InStepAt
+	offsets   map[string]Offset   // the offset of the last imported message, by source
+	inStep    bool                // set by the action InStep; while it is true, each Advance updates InStepAt
 	replaced  map[uint64]replaced // by the shortHash of the topic
-	publisher session             // a stand-in that publishes the imported messages
+	publisher session             // a pseudo session that publishes the imported messages
 }
 
 func (s *bridges) add(name string) *bridge {
@@ -134,7 +134,7 @@ func (m *Machine) freeBridges(member int) {
 // OwnedBy reports whether the member owns the bridge.
 func (b *Bridge) OwnedBy(member int) bool { return b.Term != 0 && b.Owner == member }
 
-// Serves reports whether a member has connections or bridges, so that its death would matter.
+// Serves reports whether a member has client connections or owns bridges. Only such a member needs to be declared dead.
 func (m *Machine) Serves(member int) bool {
 	return m.Connections(member) > 0 || slices.ContainsFunc(m.Bridges().All, func(b Bridge) bool { return b.OwnedBy(member) })
 }

@@ -13,10 +13,10 @@ type bridgeCommand interface {
 	apply(m *Machine, res *Result) Outcome
 }
 
-// SetBridges replaces all bridges. It is an operator's command. A bridge whose name stays keeps its owner, position and offsets.
-// A new one begins at the next index.
+// SetBridges replaces all bridges. It is an operator's command. A bridge whose name is still listed keeps its owner, position and offsets.
+// A new bridge begins at the next index.
 type SetBridges struct {
-	Specs []BridgeSpec // by name
+	Specs []BridgeSpec // sorted by name
 }
 
 // BridgeAction is what a SteerBridge does.
@@ -24,14 +24,14 @@ type BridgeAction byte
 
 // Actions on a bridge. The outcome is Stale if their condition is not met.
 const (
-	// Claim makes the submitter the owner, if the bridge has none. Index is the first index that the submitter's history has; it must not be
+	// Claim makes the submitter the owner, if the bridge has none. Index is the first index in the submitter's history; it must not be
 	// above the bridge's position.
 	Claim BridgeAction = iota
 	// Advance moves the position forward to Index, if the submitter owns the bridge. It also renews the owner's lease.
 	Advance
-	// Yield is an Advance after which nobody owns the bridge.
+	// Yield works like Advance, and then leaves the bridge without an owner.
 	Yield
-	// Skip moves the position to Index and records the loss, if that is forward.
+	// Skip moves the position forward to Index and records the skipped range as a loss. Index must be above the position.
 	Skip
 	// Pause makes the owner stop sending and receiving.
 	Pause
@@ -49,29 +49,29 @@ const (
 	bridgeActions
 )
 
-// SteerBridge changes one bridge. A position is capped at the command's own index plus one.
+// SteerBridge applies an action to one bridge. An Index beyond the command's own index plus one is lowered to that value.
 type SteerBridge struct {
 	Name   string
 	Action BridgeAction
-	Term   uint64 // for all kinds of Advance
+	Term   uint64 // the owner's term; for Advance, Yield, Remember, InStep and OutOfStep
 	Index  uint64
 	Cause  LossCause // for Skip
 	Note   string    // for Remember
 }
 
-// Import publishes a message for a bridge. The outcome is Stale unless the submitter owns the bridge in that term, and Repeated
-// if one of the conditions is not met.
+// Import publishes a message that a bridge has received from the remote system. The outcome is Stale unless the submitter owns the bridge
+// in that term. It is Repeated if one of the conditions below is not met.
 type Import struct {
 	Name string
 	Term uint64
-	// With a Source, the message takes effect only if Offset is above the last one of that source. The outcome is Full if the
-	// bridge has too many sources.
+	// If Source is set, the message takes effect only if Offset is above the last offset imported from that source. The outcome is Full if
+	// the bridge has too many sources.
 	Source string
 	Offset Offset
 	// With IfAbsent, the message takes effect only if its topic has no retained message, and the outcome is Full if it cannot be retained. An
 	// ordinary import that cannot be retained is still delivered, since its publisher cannot be told.
 	IfAbsent bool
-	// With a Refresh, the message takes effect only under that condition, and the outcome is Full if it cannot be retained.
+	// If Refresh is set, the message takes effect only under that condition. The outcome is Full if it cannot be retained.
 	Refresh Refresh
 	Since   uint64 // for Refresh: the index at which the outage began
 	Message Message
@@ -151,13 +151,13 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 	return m.changedBridge(b)
 }
 
-// skip moves the position forward. A loss that continues the last one for the same cause extends it.
+// skip moves the position forward and records the loss. It extends the last loss if that one is adjacent and has the same cause.
 func (b *Bridge) skip(to uint64, cause LossCause) {
 	loss, kept := Loss{b.Place, to - 1, cause}, b.Losses
 	if n := len(kept) - 1; n >= 0 && kept[n].Cause == cause && kept[n].Last+1 == loss.First {
 		loss.First, kept = kept[n].First, kept[:n]
 	}
-	b.Losses = slices.Concat(kept[max(0, len(kept)+1-maxLosses):], []Loss{loss}) // views share the old list
+	b.Losses = slices.Concat(kept[max(0, len(kept)+1-maxLosses):], []Loss{loss}) // a copy, since views share the old list
 	b.Lost, b.Place = b.Lost+to-b.Place, to
 }
 

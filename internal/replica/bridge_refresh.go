@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// After an outage a bridge fetches the remote broker's retained messages again. MQTT does not say when those were published. So the state
-// machine compares each with the last remote value that it knows, and checks whether the local value was published during the outage.
+// After an outage a bridge fetches the remote broker's retained messages again. MQTT does not say when they were published. So the state
+// machine compares each one with the last remote value that it knows, and checks whether the local value was published during the outage.
 
 // MaxBridgeReplaced bounds the number of topics for which a bridge remembers a remote value that differs from the local one. The oldest is
 // forgotten first.
@@ -24,18 +24,18 @@ type Refresh byte
 
 // The conditions. With OneWay and TwoWay, a message that was published locally at Import.Since or later is kept.
 const (
-	// OneWay imports the message unless the remote system had the same one before.
+	// OneWay imports the message unless it equals the last known remote value.
 	OneWay Refresh = iota + 1
-	// TwoWay is for a topic that the bridge also sends, so that a local publish has replaced the earlier remote value too.
+	// TwoWay is for a topic that the bridge also sends. A local publish then replaces the last known remote value too.
 	TwoWay
-	// OwnOnly only replaces or deletes what the bridge itself has imported before Import.Since.
+	// OwnOnly only replaces or deletes a retained message that the bridge itself imported before Import.Since.
 	OwnOnly
 )
 
 // replaced is the remote value of a topic whose local retained message differs or is missing.
 type replaced struct {
-	payload uint64 // a shortHash
-	index   uint64 // of the local publish that replaced it, or of the import that found the difference
+	payload uint64 // shortHash of the remote payload
+	index   uint64 // index of the local publish that replaced the value, or of the import that found the difference
 }
 
 func shortHash(b []byte) uint64 {
@@ -79,7 +79,7 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	ours, retained := m.retained.topics.Get(theirs.Topic)
 	own := retained && ours.ClientID == b.publisher.client
 	if retained && bytes.Equal(ours.Message.Payload, theirs.Payload) {
-		if !own && c.Refresh == OneWay { // noteReplaced would miss the next publish
+		if !own && c.Refresh == OneWay { // noteReplaced only records values that a bridge has imported
 			m.rememberRemote(b, theirs, m.index)
 		}
 		return false
@@ -91,7 +91,7 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	if own || !retained && !known {
 		return true
 	}
-	published := last.index // a deletion leaves no other trace
+	published := last.index // if the local message was deleted, only last.index tells when
 	if retained {
 		published = ours.Index
 	}

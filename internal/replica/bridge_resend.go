@@ -7,12 +7,12 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// ResendPrefix, followed by a bridge's name, is the topic on which a refused message is put into the stream again. Only that bridge reads
-// it.
+// ResendPrefix, followed by a bridge's name, is the topic on which a message that the bridge could not send is published again. Only that
+// bridge reads the topic.
 const ResendPrefix = topic.ProgramPrefix + "resend/"
 
-// Resend atomically removes a refused message of a bridge and publishes Message instead. It is an operator's command. The outcome is
-// Repeated if the refused message is gone, and Full or Refused as for a Publish.
+// Resend atomically removes the retained message at RefusedTopics(Name) + ID and publishes Message instead. It is an operator's command.
+// The outcome is Repeated if that retained message is gone, and Full or Refused as for a Publish.
 type Resend struct {
 	Name, ID string
 	// An outgoing message has the topic ResendPrefix + Name, and the outcome is Unknown if the bridge does not send. The topic of an incoming

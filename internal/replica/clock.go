@@ -7,13 +7,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// Consensus time jumps forward after the cluster was down for long, or when clocks that were behind are corrected.
-// Sessions and bans should not expire because of that. So from level.Queues on, the state machine measures durations by a time of
-// its own, which is consensus time without such gaps. Periods in which the cluster was merely idle do count: while any
-// timer is set, members submit transactions often enough (see Deadline).
+// Consensus time jumps forward after the cluster was down for long, or when clocks that were behind are corrected. Sessions and bans should
+// not expire because of such a gap. So from level.Queues on, the state machine measures durations by its own time, which is consensus time
+// minus all gaps. Idle periods are not gaps: while any timer is set, members submit transactions often enough that no gap is detected (see
+// Deadline).
 const (
-	shortestGap = 3600 * 1_000_000_000 // ns between two transactions
-	tickEvery   = shortestGap / 2      // leaves time for other members to step in if one fails to submit
+	shortestGap = 3600 * 1_000_000_000 // a pause between two transactions that is longer than this, in ns, is a gap
+	tickEvery   = shortestGap / 2      // half a gap, so that another member has time to submit the Tick if the first one fails
 )
 
 // advance sets the state machine's time to that of a transaction.
@@ -64,7 +64,7 @@ func (t *timer) Before(other *timer) bool {
 // Moved implements container.Item.
 func (t *timer) Moved(index int) { t.heapIndex = index }
 
-// schedule has timers, the earliest first.
+// schedule holds timers, the earliest first.
 type schedule = container.Heap[*timer]
 
 // start adds the timer to a schedule.

@@ -60,8 +60,8 @@ type End struct {
 	HasExpiry   bool   // DISCONNECT had a new session expiry interval
 	Expiry      uint32 // that interval in seconds, as granted; only with HasExpiry. A local session stays local
 	HasUnsent   bool   // Unsent is valid; only for a persistent session, or with Failed
-	Unsent      uint64 // the connection has sent no delivery with this or a higher number
-	Failed      bool   // the client caused the end, which counts against its jobs below Unsent (see failOldestJobs)
+	Unsent      uint64 // the lowest delivery number from which on the connection has sent nothing
+	Failed      bool   // the client caused the end, which counts as a failure of jobs that it was sent (see failOldestJobs)
 }
 
 // Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
@@ -87,17 +87,17 @@ type Release struct {
 // that the client receives, and by Paused if they are too many for one transaction.
 type Subscribe struct {
 	Connection    uint64
-	ID            uint32         // subscription identifier of all of them; 0: none
+	ID            uint32         // subscription identifier of all the subscriptions; 0: none
 	Subscriptions []Subscription // at least one
-	Queues        *QueueTerms    // filters that begin with $queue/ join work queues; nil: they are ordinary ones. Never with From
-	From          *Start         // where new ones begin in the history, without retained messages; nil: they are live
+	Queues        *QueueTerms    // if set, filters that begin with $queue/ join work queues; must be nil if From is set
+	From          *Start         // if set, new subscriptions read the history from here and get no retained messages
 }
 
 // Subscription is a topic filter with its options. The filter of a shared subscription is $share/group/filter.
 type Subscription struct {
 	Filter            string
 	QoS               byte // maximum QoS
-	NoLocal           bool // never with a shared one [MQTT-3.8.3-4]
+	NoLocal           bool // not allowed for a shared subscription [MQTT-3.8.3-4]
 	RetainAsPublished bool
 	Order             bool // send each message with its Position; only from level.Queues on
 	RetainHandling    byte // 0: send retained messages; 1: only if the subscription is new; 2: do not
@@ -119,7 +119,7 @@ type Ack struct {
 	// Done lists finished deliveries: acknowledged by PUBACK or PUBCOMP, refused by the client with a reason code
 	// of 0x80 or above, or not sent because they expired or are too large for the client.
 	Done []uint64
-	// Refused lists those of Done that the client has refused or cannot be sent. Jobs among them go back to their work queues.
+	// Refused lists the deliveries in Done that the client refused or that could not be sent. Jobs among them are requeued.
 	Refused []uint64
 }
 
@@ -147,7 +147,7 @@ type Unban struct {
 // is no suspicion to withdraw.
 type Suspect struct {
 	Member      int
-	Incarnation uint64 // of the boot
+	Incarnation uint64 // the incarnation of the suspected member, see Header
 	Withdraw    bool
 }
 

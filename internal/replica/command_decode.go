@@ -30,16 +30,16 @@ func DecodeCommand(b []byte) (Command, error) {
 // decoder adds the fields of commands and records to a codec.Decoder.
 type decoder struct {
 	codec.Decoder
-	level  uint64    // of the state machine
+	level  uint64    // the state machine's level
 	topics *interner // nil: topics are not interned
-	owned  bool      // a message may refer into the input
+	owned  bool      // decoded messages may point into the input instead of copying it
 }
 
 func newDecoder(b []byte, level uint64, topics *interner) decoder {
 	return decoder{Decoder: codec.NewDecoder(b, ErrMalformed), level: level, topics: topics}
 }
 
-// require fails below a level, because the programs that run at lower levels do not know the command.
+// require fails if the state machine is below the given level, because programs for lower levels do not know the command.
 func (d *decoder) require(level uint64) {
 	if d.level < level {
 		d.Fail("unknown kind")

@@ -69,7 +69,7 @@ const (
 	suspectEnd
 )
 
-// The options of a subscription's encoding. The two lowest bits are the QoS, the retain handling has two, too.
+// The options of a subscription's encoding. The two lowest bits are the QoS. The retain handling takes two bits as well.
 const (
 	optionNoLocal = 1 << (iota + 2)
 	optionRetainAsPublished
@@ -165,8 +165,8 @@ func (a *Ack) Append(dst []byte) []byte {
 	return dst
 }
 
-// appendAscending appends a strictly ascending list: its length, and for each number the difference from the lowest
-// possible value.
+// appendAscending appends a strictly ascending list. It writes the length, and then each number as its distance from the previous number
+// plus one (from 0 for the first).
 func appendAscending(dst []byte, list []uint64) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(list)))
 	least := uint64(0)
@@ -232,7 +232,7 @@ func bit(set bool, flag byte) byte {
 	return 0
 }
 
-// appendUser appends a user name, unless it is empty. A flag tells the decoder.
+// appendUser appends a user name, unless it is empty. The caller sets a flag that tells the decoder whether a name follows.
 func appendUser(dst []byte, user string) []byte {
 	if user == "" {
 		return dst

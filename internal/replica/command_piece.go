@@ -17,7 +17,7 @@ const PieceSize = 128 << 10
 type Piece struct {
 	Total  int    // length of the command
 	Number int    // from 0
-	Data   []byte // when decoded, it refers into the input
+	Data   []byte // in a decoded Piece, this points into the input
 }
 
 // PieceOf returns a piece of an encoded command.
@@ -55,7 +55,7 @@ func (d *decoder) piece() *Piece {
 
 // partial is the command that a member is sending in pieces.
 type partial struct {
-	command []byte // has its full length; only the part that the pieces cover is filled
+	command []byte // allocated at its full length, and filled as the pieces arrive
 	pieces  []*storedPiece
 }
 

@@ -6,7 +6,7 @@ import "github.com/foxmq/foxmq/internal/replica/loss"
 // digest, so they are made at every level. A refused message is not lost, since its publisher is told. Refusals are reported only if a
 // share or quota caused them (see allows).
 
-// lose reports dropped messages.
+// lose adds count dropped messages to the report of the current transaction.
 func (m *Machine) lose(reason loss.Reason, owner loss.Owner, count uint64) {
 	if last := len(m.drops) - 1; last >= 0 && m.drops[last].Reason == reason && m.drops[last].Owner == owner {
 		m.drops[last].Count += count
@@ -21,8 +21,8 @@ func (s *session) owner() loss.Owner {
 func (l *lane) owner() loss.Owner   { return loss.Owner{Kind: loss.Queue, Name: l.name} }
 func (b *bridge) owner() loss.Owner { return loss.Owner{Kind: loss.Bridge, Name: b.Name} }
 
-// loseDelivery reports that a delivery leaves a session's queue unfinished. That is no loss if the client has sent PUBREC, or if the
-// delivery is a copy of a retained message.
+// loseDelivery reports the loss of a delivery that is removed from a session's queue unfinished. It reports nothing if the client has sent
+// PUBREC, or if the delivery is a copy of a retained message.
 func (m *Machine) loseDelivery(reason loss.Reason, s *session, p *pending) {
 	switch {
 	case p.received || p.replayed:
@@ -42,7 +42,7 @@ func (m *Machine) loseOverflow(s *session, b *body, own int) {
 	m.lose(reason, s.owner(), 1)
 }
 
-// shortage says why a delivery does not fit, if the session itself has room.
+// shortage returns which limit refuses a delivery although the session's own queue has room: a share, a quota or the cluster's limit.
 func (m *Machine) shortage(s *session, b *body, own int) loss.Reason {
 	if e := m.exceedsDelivery(s, b, own); e.found() && m.roomInAll(b, own, m.overhead()) {
 		return e.reason
@@ -67,7 +67,7 @@ func (m *Machine) loseShared(g *group, b *body) {
 	}
 }
 
-// loseQueue reports what is left in the queue of a session that ends, after reassignShared.
+// loseQueue reports the deliveries left in the queue of an ending session as lost. It is called after reassignShared.
 func (m *Machine) loseQueue(s *session) {
 	reason := loss.SessionEnded
 	if s.endAt.in != nil && s.endAt.at <= m.time {

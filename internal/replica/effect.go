@@ -39,19 +39,19 @@ const (
 	Unbanned
 	// Dismissed: an operator has ended Conn. Its node closes it with 0x98. Its later transactions have no effect.
 	Dismissed
-	// Changed: Entry was set, or removed if its value is empty.
+	// Changed: KeyValue was set, or removed if its value is empty.
 	Changed
-	// Paused: the Subscribe or Replay has left retained messages to send. Conn's node sends nothing that comes later until
-	// it has got them with Replay.
+	// Paused: more retained messages remain to be sent for the Subscribe or Replay. Conn's node holds back later messages until it has
+	// fetched the remaining retained messages with Replay commands.
 	Paused
 	// Continued: the Sends that follow answer a Replay. The node sends them before the messages that it has held back since Paused.
 	Continued
-	// Direct: Conn has published Message to one client (publish.go). A Send follows if that is connected.
+	// Direct: Conn has published Message to one client (publish.go). A Send follows if that client is connected.
 	Direct
-	// Undeliverable: Conn has published Message to a client that does not exist. The publisher is told 0x10.
+	// Undeliverable: Conn has published Message to a client that does not exist. The publisher gets reason code 0x10.
 	Undeliverable
-	// Assign: send Delivery, a job of a work queue, on Conn. It has a Number even at QoS 0, where it is finished once it is sent. Assigns
-	// follow all other effects.
+	// Assign: send Delivery, a job of a work queue, on Conn. The delivery has a Number even at QoS 0, where it is finished as soon as it is
+	// sent. Assign effects come after all other effects.
 	Assign
 )
 
@@ -63,11 +63,11 @@ const (
 // followed by the Sends of the same message.
 type Effect struct {
 	Kind     Kind
-	Number   uint32            // with Message: how many Delivers precede it in the Result
+	Number   uint32            // if Message is set, the number of Deliver effects before this one in the Result
 	Conn     Conn              // the connection concerned; for Deliver the publisher's, which may have ended
 	ClientID string            // client ID of Conn; for Deliver it is needed for No Local
 	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
-	Message  *Message          // for Deliver, where it may be lent, and for Direct and Undeliverable
+	Message  *Message          // for Deliver, Direct and Undeliverable; in a Deliver it may be lent (see Machine.Lend)
 	Delivery *Delivery         // for Send and Assign
 	Session  *Session          // for Connected
 	Codes    []mqtt.ReasonCode // for Subscribed and Unsubscribed, in the command's order
@@ -85,7 +85,7 @@ type Delivery struct {
 	IDs    []uint32 // subscription identifiers, ascending
 	QoS    byte     // QoS to send it with
 	Retain bool     // RETAIN flag to send it with
-	Order  bool     // the client asked for the position
+	Order  bool     // the client asked to get each message's position in the stream
 	Queue  string   // the work queue that it comes from, with topic.DeadSuffix for a dead letter; else ""
 	Place  Place
 }
@@ -94,7 +94,7 @@ type Delivery struct {
 type Session struct {
 	Epoch   uint64 // index of the CONNECT that created the session; unique for the client ID
 	Present bool   // session present flag: the session existed before
-	Reads   bool   // it has subscriptions that read the history
+	Reads   bool   // the session has subscriptions that read the history
 	Next    uint64 // number of the session's next delivery
 	// Offered is the lowest delivery number that was never given to a connection.
 	Offered uint64
@@ -120,8 +120,8 @@ type Outcome uint8
 const (
 	// Applied: the transaction took effect.
 	Applied Outcome = iota + 1
-	// Stale: the transaction's connection was superseded or has ended, it suspects an earlier incarnation, or the entry of
-	// a Put has changed.
+	// Stale: the transaction is out of date. For example, its connection was superseded or has ended, a Suspect names an earlier
+	// incarnation, or the value that a Put expects has changed.
 	Stale
 	// Full: the transaction would exceed one of Limits, or a share or quota. The client may be answered with 0x97.
 	Full
@@ -138,8 +138,8 @@ const (
 	// Unknown: the target of a Release, Unban, Disconnect, Put or Suspect does not exist. PUBREL is answered with
 	// PUBCOMP and 0x92.
 	Unknown
-	// Refused: a work queue that refuses has no room for the message of a Publish (work_refuse.go), or the client ID of a
-	// Connect is bound to another user.
+	// Refused: a full work queue with the policy RefuseNew matches a Publish (work_refuse.go), or the client ID of a Connect is bound to
+	// another user.
 	Refused
 )
 
@@ -160,13 +160,13 @@ type Result struct {
 	Outcome Outcome
 	Effects []Effect
 	Drops   []loss.Drop // acknowledged messages that the transaction or its timers have dropped, in no particular order
-	// Own means that this node submitted the transaction since its start, with Token. Own results arrive once each,
-	// in the order of submission, and never with the outcome Ignored. The state machine leaves both fields zero; the node
-	// package sets them.
+	// Own is true if this node submitted the transaction since it started. Token is then the token that it was submitted with. Own results
+	// arrive once each, in the order of submission, and never with the outcome Ignored. The state machine leaves both fields zero; package
+	// node sets them.
 	Own   bool
 	Token Token
 
 	Event  [8]byte // start of the ID of the event that carried the transaction
-	InTree bool    // the transaction has a leaf in the tree over the stream, as every one has from level.Queues on
+	InTree bool    // the transaction has a leaf in the stream's Merkle tree; always true from level.Queues on
 	salt   leaf.Salt
 }

@@ -10,7 +10,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // AppendDigest appends a short digest of the outcome and the effects, for comparing results between nodes. Messages are
 // represented by a checksum, which detects errors but not attacks. It does not allocate if dst has enough capacity.
 //
-// If the transaction has a leaf in the tree, the digest leaves out the messages that the leaf covers.
+// If the transaction has a leaf in the Merkle tree, the digest leaves out the messages that are already hashed into that leaf.
 func (r *Result) AppendDigest(dst []byte) []byte {
 	d := digest{buffer: append(dst, byte(r.Outcome))}
 	if r.InTree {
@@ -30,9 +30,9 @@ func (r *Result) AppendDigest(dst []byte) []byte {
 // digest collects fields. Fields are self-delimiting and lists have a length prefix, so that the digest is unambiguous.
 type digest struct {
 	buffer  []byte
-	covered uint64   // the index whose Delivers the leaf covers; 0: none
-	last    *Message // cached, as most effects of a transaction have the same message
-	sum     uint32   // its checksum
+	covered uint64   // messages published at this index are already hashed into its leaf; 0: none
+	last    *Message // the last message, cached because most effects of a transaction have the same message
+	sum     uint32   // checksum of last
 }
 
 func (d *digest) numbers(fields ...uint64) { d.buffer = appendNumbers(d.buffer, fields...) }

@@ -19,7 +19,7 @@ func (d *decoder) start() Start {
 	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}
 }
 
-// appendHead appends what precedes the identifier of a Subscribe.
+// appendHead appends the part of a Subscribe's encoding that comes before the subscription identifier.
 func (s *Subscribe) appendHead(dst []byte) []byte {
 	if s.From == nil {
 		return appendHead(dst, kindSubscribe, s.Connection)
@@ -57,7 +57,7 @@ func appendPast(dst []byte, messages []Past) []byte {
 	return dst
 }
 
-// past reads the rest of the input as messages in ascending order before a position.
+// past reads the rest of the input as messages of the history. They must be in ascending order, and before the position end.
 func (d *decoder) past(end Start, most int) (messages []Past) {
 	for last := (Start{Number: math.MaxUint32}); d.Err == nil && len(d.Rest) > 0; {
 		p := Past{Place: Place{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())}, Time: int64(d.Uvarint()), Message: &Message{}}

@@ -7,14 +7,14 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// MaxBehind is how many subscriptions of a session may read the history at a time. In a persistent session, those that
-// began in the history and have caught up count too.
+// MaxBehind is how many subscriptions of a session may read the history at a time. In a persistent session, the limit also counts
+// subscriptions that began in the history and have caught up since.
 const MaxBehind = 64
 
-// Start is where a subscription reads the history from. It gets the messages from Index and Number on that are not older than Time.
+// Start is where a subscription begins to read the history: at the message with Index and Number. Messages older than Time are skipped.
 type Start struct {
 	Index  uint64 // 0: the oldest index in the history
-	Number uint32 // of the message among those of Index
+	Number uint32 // the message's number among the messages of that index
 	Time   int64  // consensus time
 }
 
@@ -26,11 +26,11 @@ func (s Start) after(t Start) bool {
 type Past struct {
 	Place
 	Time     int64  // on the clock of Result.Time
-	ClientID string // of the publisher
+	ClientID string // client ID of the publisher
 	Message  *Message
 }
 
-// Start returns the Start whose first message is p.
+// Start returns the position at which reading would begin with p.
 func (p *Past) Start() Start { return Start{Index: p.Index, Number: p.Number} }
 
 // Behind is a subscription that gets its messages from the history until it has caught up.
@@ -40,8 +40,8 @@ type Behind struct {
 	From Start  // the first message that it has not received
 }
 
-// Reading has the subscriptions of a session that are Behind. They read the history together, so that their messages stay in order.
-// It is immutable.
+// Reading holds the subscriptions of a session that read the history. They share one reader, so that their messages stay in order. A
+// Reading is immutable.
 type Reading []Behind
 
 // Find returns the index of the subscription with the filter, or -1.

@@ -9,12 +9,12 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// The state machine cannot read the history. For a persistent session it keeps a bookmark, and the connection's node submits the next
-// messages in a Recall when the client has taken the last ones. They are queued like new messages, so QoS and takeover work as usual.
+// The state machine cannot read the history. For a persistent session it only keeps a position, the bookmark. When the client has received
+// the previous messages, its node submits the next ones in a Recall. They are queued like new messages, so QoS and takeover work as usual.
 //
-// The stream grows while a Recall is ordered, so Recalls alone never catch up. Near the end of the stream the state machine therefore
-// buffers ("parks") new messages, and sends them when the Recalls have reached the first of them. From then on the subscriptions get new
-// messages directly, until the session's queue is full.
+// The stream grows while a Recall is being ordered, so Recalls alone never catch up. Near the end of the stream the state machine therefore
+// buffers ("parks") new messages, and sends them when the Recalls have reached the first parked message. From then on the subscriptions get
+// new messages directly. If the session's queue fills up, they go back to reading the history.
 
 // MaxRecall is the maximum number of messages in a Recall.
 const MaxRecall = 4096
@@ -31,8 +31,8 @@ const (
 type Recall struct {
 	Connection uint64
 	Version    uint64 // see Machine.Reading
-	To         Start  // Messages has all that the client gets before this position
-	Near       bool   // the end of the stream is near
+	To         Start  // Messages contains every message for the client before this position
+	Near       bool   // To is near the end of the stream, so parking may begin
 	Messages   []Past
 }
 
@@ -43,14 +43,14 @@ type bookmark struct {
 	recordState
 	session *session
 	reading Reading  // these subscriptions are not in sessions.filters
-	live    []string // filters of those that have caught up
+	live    []string // filters of the subscriptions that have caught up
 	version uint64   // index of the last change of the subscriptions
-	parks   uint64   // the index from which messages are parked; 0: they are not
+	parks   uint64   // the index from which messages are parked; 0 if parking is off
 	parked  []Past
-	bytes   int // of parked
+	bytes   int // total size of the parked messages
 }
 
-// parking has the bookmarks that park messages.
+// parking holds the bookmarks for which new messages are being parked.
 type parking struct {
 	filters topic.Trie[*bookmark, struct{}]
 	bytes   int
@@ -82,7 +82,7 @@ func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Star
 	return mqtt.ReasonCode(want.QoS)
 }
 
-// updateBookmark passes new options of a subscription to the bookmark, and reports whether the subscription is in it.
+// updateBookmark copies a subscription's new options to the bookmark, and reports whether the subscription reads the history.
 func (m *Machine) updateBookmark(h *storedSubscription) bool {
 	b := h.session.bookmark
 	if b == nil || b.reading.Find(h.filter) < 0 {
@@ -100,8 +100,8 @@ func (m *Machine) stopReading(h *storedSubscription) {
 	}
 }
 
-// fallBehind makes the subscriptions that had caught up read the history again if the queue has no room for a new message.
-// It reports whether the session will read the message from there.
+// fallBehind checks whether the queue has room for a new delivery. If not, the subscriptions that had caught up go back to reading the
+// history. It reports whether the session will read this message from the history.
 func (m *Machine) fallBehind(s *session, p *pending) (later bool) {
 	b := s.bookmark
 	if len(b.live) == 0 || p.qos == 0 || m.fits(s, p.body, p.ownBytes()) {
@@ -158,7 +158,7 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 	return Applied
 }
 
-// sendPast sends those of the messages that match, and reports whether the queue took them all.
+// sendPast sends the messages that match the bookmark's subscriptions, and reports whether all of them fit into the queue.
 func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
 	s := b.session
 	for i := range messages {
@@ -197,7 +197,7 @@ func (m *Machine) stopParking(b *bookmark) {
 	m.changes.touch(b)
 }
 
-// park parks a new message for the bookmarks that match it, the oldest session's first.
+// park parks a new message for each bookmark that matches it, starting with the oldest session.
 func (m *Machine) park(from *session, msg *Message) {
 	var matched []*bookmark
 	m.parking.filters.Match(msg.Topic, func(b *bookmark, _ struct{}) { matched = append(matched, b) })

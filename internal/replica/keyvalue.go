@@ -15,17 +15,17 @@ const (
 	MaxEntryValue = 64 << 10
 )
 
-// Entry is a value that operators keep in the replicated state, such as a user of the cluster. The state machine does not
-// interpret it. An Entry is immutable.
+// KeyValue is an entry that operators store in the replicated state, such as a user of the cluster. The state machine does not interpret
+// it. A KeyValue is immutable.
 type Entry struct {
 	Key   string // a name space, a slash and a name, such as user/alice
 	Value []byte // empty: the entry was removed
 	Node  int    // the member that submitted the change
-	Index uint64 // of the transaction that changed it last
+	Index uint64 // index of the transaction that last changed the entry
 }
 
-// Put sets an entry, or removes it if the value is empty. It is an operator's command. If the condition is not met, the
-// outcome is Unknown if there is no such entry, and else Stale.
+// Put sets an entry, or removes it if the value is empty. It is an operator's command. If the condition is not met, the outcome is Unknown
+// when the entry does not exist, and Stale when it does.
 type Put struct {
 	Key   string
 	Value []byte
@@ -84,7 +84,7 @@ func validEntryKey(key string) bool {
 type keyValues struct {
 	changes *changes
 	byKey   map[string]*storedKeyValue
-	bytes   int // of keys and values
+	bytes   int // total size of the keys and values
 }
 
 // storedKeyValue is an entry in the state.

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Rise raises the state machine to a higher level (package level), which applies from the next transaction on. A Rise without enough level
-// promises is Invalid. So is every Rise on the first release, which does not know the command.
+// Rise raises the state machine to a higher level (package level), starting with the next transaction. A Rise without enough level promises
+// is Invalid. The first release does not know the command, and treats every Rise as Invalid.
 type Rise struct {
 	Level uint64
 	Words []event.Word // by ascending creator
@@ -53,7 +53,7 @@ func (m *Machine) rise(r *Rise) Outcome {
 	return Applied
 }
 
-// raise sets the level. It discards nothing.
+// raise sets the level, and prepares the existing state for it. No message or session is lost.
 func (m *Machine) raise(to uint64) {
 	if m.level < level.Queues && to >= level.Queues {
 		m.resetRetainedBodies()

@@ -21,23 +21,23 @@ type Limits struct {
 
 	// Queue and QueueBytes bound the unfinished deliveries of one session. The size of a delivery includes the
 	// message, messageOverhead, 4 bytes for each subscription identifier, and the name of the shared subscription.
-	// Retained messages that are sent to new subscriptions do not count. But if Queue of them are unfinished, or
-	// were sent by the same Subscribe, further subscriptions that request retained messages are refused.
+	// Retained messages that are sent to new subscriptions do not count. But if the number of those that are unfinished, or that one
+	// Subscribe has sent, reaches Queue, further subscriptions that request retained messages are refused.
 	Queue      int
 	QueueBytes int
-	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. Here the size of a message counts
-	// only once, however many sessions wait for it, and each delivery adds its identifiers, its name and deliveryOverhead.
+	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. A message counts only once here, however many sessions wait
+	// for it. Each delivery adds its subscription identifiers, the name of its shared subscription, and deliveryOverhead.
 	Queued      int
 	QueuedBytes int
 
 	Replay int // retained messages that one transaction sends, from level.Queues on
 
-	WorkQueues int // their jobs count towards Queued and QueuedBytes
+	WorkQueues int // number of work queues; their jobs count towards Queued and QueuedBytes
 
 	Bans int
 
 	Entries    int
-	EntryBytes int // total size of their keys and values
+	EntryBytes int // total size of the keys and values that operators store
 }
 
 // DefaultLimits are the limits of every production cluster.
@@ -63,19 +63,19 @@ var DefaultLimits = Limits{
 // messageOverhead is added to the size of each message, in bytes, for the memory that its bookkeeping takes.
 const messageOverhead = 256
 
-// deliveryOverhead is the memory that an unfinished delivery takes, in bytes, with its expiry and the garbage collector's
-// headroom.
+// deliveryOverhead is the memory that an unfinished delivery takes, in bytes. It includes the tracking of its expiry, and the extra memory
+// that the garbage collector needs.
 const deliveryOverhead = 96
 
 // overhead returns the bytes that each delivery adds to Limits.QueuedBytes at the current level.
 func (m *Machine) overhead() int { return oneIf(m.level >= level.Queues) * deliveryOverhead }
 
-// freeClientID is the length up to which a client ID does not count towards SessionBytes. Limits.Sessions is enough to
-// bound these.
+// freeClientID is the length up to which a client ID or user name does not count towards Limits.SessionBytes. Limits.Sessions already
+// bounds the memory that such short names take.
 const freeClientID = 256
 
-// cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the excess length of its
-// client ID.
+// cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the bytes of its client ID and user name
+// beyond freeClientID.
 func (s *session) cost() int { return sessionCost(s.client, s.will) + userCost(s.user) }
 
 func sessionCost(client string, will *Message) int {
@@ -92,15 +92,15 @@ type Counts struct {
 	Connections   int `json:"connections"`
 	Retained      int `json:"retained"`
 	RetainedBytes int `json:"retained_bytes"`
-	Sessions      int `json:"sessions"`      // persistent ones
-	SessionBytes  int `json:"session_bytes"` // of wills, and of long client ids
-	Subscriptions int `json:"subscriptions"` // of persistent sessions, and shared ones
+	Sessions      int `json:"sessions"`      // persistent sessions
+	SessionBytes  int `json:"session_bytes"` // size of wills, long client IDs and long user names
+	Subscriptions int `json:"subscriptions"` // subscriptions of persistent sessions, and shared subscriptions
 	Groups        int `json:"groups"`        // shared subscriptions, each counting once
 	Queued        int `json:"queued"`        // unfinished deliveries at QoS 1 and 2
-	QueuedBytes   int `json:"queued_bytes"`  // of their messages
-	Bans          int `json:"bans"`          // active ones
-	Entries       int `json:"entries"`       // such as users of the cluster
-	EntryBytes    int `json:"entry_bytes"`   // of their keys and values
+	QueuedBytes   int `json:"queued_bytes"`  // size of those deliveries and their messages
+	Bans          int `json:"bans"`          // active bans
+	Entries       int `json:"entries"`       // key-value entries, such as users of the cluster
+	EntryBytes    int `json:"entry_bytes"`   // size of their keys and values
 
 	RetainedRefused      uint64 `json:"retained_refused"`      // messages not retained because of Limits
 	ConnectsRefused      uint64 `json:"connects_refused"`      // connections refused because of Limits
@@ -120,8 +120,8 @@ type Counts struct {
 	WorkDropped  uint64 `json:"work_dropped"`  // messages for which a work queue had no room
 
 	Direct          uint64 `json:"direct"`           // direct messages that were accepted
-	DirectUnknown   uint64 `json:"direct_unknown"`   // those to a client that does not exist
-	DirectDiscarded uint64 `json:"direct_discarded"` // those whose session another user resumed
+	DirectUnknown   uint64 `json:"direct_unknown"`   // direct messages to a client that does not exist
+	DirectDiscarded uint64 `json:"direct_discarded"` // direct messages discarded because another user resumed the session
 
 	Applied  uint64 `json:"applied"`
 	Repeated uint64 `json:"repeated"`

@@ -26,10 +26,10 @@ type Machine struct {
 
 	changes changes
 	hasher  stateHasher
-	counts  Counts // some fields are only computed by Counts
+	counts  Counts // some fields are not kept here, but computed by Machine.Counts
 
-	// Used while a transaction is applied.
-	messages uint32 // delivered so far at this index
+	// These fields are used while a transaction is applied.
+	messages uint32 // number of messages delivered so far at this index
 	matching matching
 	topics   interner
 	loans    []Publish // see Lend
@@ -39,8 +39,8 @@ type Machine struct {
 // meta is the part of the state that every transaction changes.
 type meta struct {
 	recordState
-	index  uint64 // of the last transaction
-	time   int64  // of the last transaction: consensus time without gaps
+	index  uint64 // index of the last transaction
+	time   int64  // consensus time of the last transaction, minus gaps (clock.go)
 	gaps   int64  // total length of the gaps, in ns
 	bodies uint64 // number of bodies created so far
 	level  uint64 // machine level, see package level
@@ -81,7 +81,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 		m.convert(before)
 	}
 	effects := res.Effects[:0]
-	*res = Result{} // field by field, since a literal is copied from the stack, and that stalls the processor
+	*res = Result{} // cleared and then filled field by field, which is faster than copying a struct literal
 	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
 	m.retained.expire(m.time)
 	m.expireBans(res)

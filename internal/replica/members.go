@@ -24,9 +24,9 @@ type node struct {
 	incarnation uint64 // 0 before its first transaction
 	next        uint64 // the number that its next transaction must have
 	connections map[uint64]*session
-	overtaken   map[uint64]*session // by the number of the superseded connection, see overtake
+	overtaken   map[uint64]*session // superseded connections that may still publish, by connection number; see overtake
 	suspectedBy []int               // members that consider this one down, ascending
-	partial     partial             // see Piece
+	partial     partial             // the command that this member is sending in pieces
 	deaths      uint64              // how often it was declared dead; not part of the replicated state
 }
 
@@ -88,9 +88,9 @@ func (d *decoder) confirm() *Confirm {
 	return &Confirm{List: event.Domain(rest), Word: promise}
 }
 
-// SetMembers tells the state machine which list of members orders the transactions that follow: the present list, or the next one that it
-// has decided on. The state changes only with the next transaction, so the old graph ends and the new graph begins with the same state.
-// Until SetMembers is called, the state machine knows no keys, and members cannot change.
+// SetMembers tells the state machine which members order the following transactions: the present list, or the next list once it is decided.
+// The state changes only with the next transaction, so the old graph ends and the new graph begins with the same state. Until SetMembers is
+// called, the state machine knows no keys, and members cannot change.
 func (m *Machine) Seat(l *membership.List) { m.members.list = l }
 
 // Poll returns the vote on the next list of members. It returns the same pointer until the vote changes.
@@ -111,7 +111,7 @@ func (m *Machine) switchList(res *Result) {
 	for _, member := range m.poll.Leaving {
 		m.releaseMember(m.members.nodes[member], res)
 		m.changes.drop(m.members.nodes[member])
-		m.members.nodes[member] = newNode(member) // a faulty member may have used up the incarnations
+		m.members.nodes[member] = newNode(member) // reset it: a faulty member may have set the highest incarnation
 	}
 	for i := range m.members.nodes {
 		m.members.nodes[i].suspectedBy = nil
@@ -152,7 +152,7 @@ func (m *Machine) updatePoll(next *membership.Poll) Outcome {
 	return Applied
 }
 
-// appendMembers appends the end of the meta record, which is empty until a list is approved.
+// appendMembers appends the part of the meta record that describes changes of members. It appends nothing until a list is approved.
 func (m *meta) appendMembers(dst []byte) []byte {
 	if m.switches == 0 && m.poll.Empty() {
 		return dst
@@ -179,7 +179,7 @@ func (l *loader) members() {
 // restarted, and all references to former members are removed. The result depends only on the state. Flush must be called next.
 func (m *Machine) Resettle(members int) {
 	var res Result
-	m.messages = 0 // not part of the state
+	m.messages = 0 // this counter is not part of the state, so it must not affect the result
 	for i := range m.members.nodes {
 		m.releaseMember(m.members.nodes[i], &res)
 	}

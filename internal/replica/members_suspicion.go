@@ -38,7 +38,7 @@ func (n *node) withdrawSuspicion(by int) Outcome {
 	return Applied
 }
 
-// releaseMember ends a member's connections, frees its bridges and withdraws its suspicions, which are only valid while it runs.
+// releaseMember ends a member's connections, frees its bridges and withdraws its suspicions, after it has restarted, left or died.
 func (m *Machine) releaseMember(n *node, res *Result) {
 	n.suspectedBy = n.suspectedBy[:0]
 	for i := range m.members.nodes {

@@ -19,8 +19,8 @@ type Message struct {
 	HasExpiry bool
 	QoS       byte
 	Retain    bool
-	Direct    bool // it goes only to the client that its topic names (publish.go)
-	lent      bool // see Machine.Lend
+	Direct    bool // the message goes only to the client that its topic names (publish.go)
+	lent      bool // the message points into borrowed memory, see Machine.Lend
 }
 
 // deadline returns when the message expires if its expiry interval starts at since, or MaxInt64 if it never does.
@@ -36,7 +36,7 @@ func (m *Message) size() int {
 	return len(m.Topic) + len(m.Payload) + len(m.Properties) + messageOverhead
 }
 
-// Most nodes have no subscriber for most messages, so they need not copy these out of the events that carry them.
+// Most nodes have no subscriber for most messages. Lending avoids copying such messages out of the events that carry them.
 
 // Lend gives the state machine memory into which it decodes the next publishes. The messages of their Deliver effects may then be lent:
 // they are valid only until the caller reuses that memory or the transaction's bytes. Call Keep to use one for longer.
@@ -63,7 +63,7 @@ func (m *Message) Detach() {
 	}
 }
 
-// decode reads a command, into lent space if possible.
+// decode reads a command. It decodes a Publish into the memory from Lend, if any is left.
 func (m *Machine) decode(d *decoder) Command {
 	if len(m.loans) == 0 || len(d.Rest) == 0 || len(d.Rest) > MaxCommand || d.Rest[0] != kindPublish {
 		return d.command()

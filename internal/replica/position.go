@@ -2,12 +2,12 @@ package replica
 
 import "github.com/foxmq/foxmq/internal/cluster/level"
 
-// Place is the position in the stream at which a message was published. Index is 0 if it is unknown, because the
-// message was queued before the state machine reached level.Queues.
+// Position is the position in the stream at which a message was published. Index is 0 if the position is unknown, because the message was
+// queued before the state machine reached level.Queues.
 type Place struct {
 	Index  uint64
 	Gaps   int64  // Result.Gaps at that index
-	Number uint32 // among the messages of that index
+	Number uint32 // the message's number among the messages of that index
 }
 
 // position returns the position of the next message of the transaction being applied.
@@ -26,8 +26,8 @@ func (m *Machine) positionOf(r *Retained) Place {
 	return Place{r.Index, r.Gaps, r.Number}
 }
 
-// resetRetainedBodies drops the bodies that retained messages got below level.Queues, which have no position. Messages that are already
-// queued do not change.
+// resetRetainedBodies detaches the bodies (see bodyOf) that were created for retained messages below level.Queues, because those bodies
+// have no position. Messages that are already queued do not change.
 func (m *Machine) resetRetainedBodies() {
 	for _, e := range m.retained.topics.All() {
 		if e.body != nil {
@@ -38,7 +38,7 @@ func (m *Machine) resetRetainedBodies() {
 }
 
 // appendWithPosition appends the numbers with which a record starts. If the position is known, a 0 and the position precede them. The first
-// number is never 0, so a reader can tell.
+// of the numbers is never 0, so a reader can tell whether there is a position.
 func appendWithPosition(dst []byte, p Place, numbers ...uint64) []byte {
 	if (p != Place{}) {
 		dst = appendNumbers(appendNumber(dst, p.Number), 0, p.Index, uint64(p.Gaps))
@@ -46,7 +46,7 @@ func appendWithPosition(dst []byte, p Place, numbers ...uint64) []byte {
 	return appendNumbers(dst, numbers...)
 }
 
-// appendNumber appends two zeros and Position.Number, unless that is 0. No other record starts with two zeros.
+// appendNumber appends two zeros and a Position.Number, or nothing if the number is 0. No other record starts with two zeros.
 func appendNumber(dst []byte, number uint32) []byte {
 	if number == 0 {
 		return dst
@@ -54,7 +54,7 @@ func appendNumber(dst []byte, number uint32) []byte {
 	return appendNumbers(dst, 0, 0, uint64(number))
 }
 
-// number reads what appendNumber may have written.
+// number reads what appendNumber wrote, and returns 0 if it wrote nothing.
 func (l *loader) number() uint32 {
 	d := &l.decoder
 	if len(d.Rest) < 2 || d.Rest[0] != 0 || d.Rest[1] != 0 || l.machine.level < level.Queues {

@@ -68,8 +68,8 @@ func (m *Machine) retain(s *session, msg *Message) bool {
 
 // matching collects the recipients of a message. Its lists are empty between messages.
 type matching struct {
-	publisher string // the client id
-	serial    uint64 // of the message
+	publisher string // client ID of the publisher
+	serial    uint64 // counts the matched messages, so that a session's match can be recognised as outdated
 	sessions  []*session
 	groups    []*group
 	onSession func(*session, subscriptionOptions)
@@ -113,7 +113,7 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
 	m.addPublishEffect(Deliver, from, msg, res)
-	if m.work.refusing.Len() > 0 { // first, so that sessions cannot take the room that publish has checked for
+	if m.work.refusing.Len() > 0 { // these queues go first, so that sessions cannot take the room that publish has checked for
 		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
 	if m.sessions.filters.Len() > 0 || m.groups.filters.Len() > 0 {
@@ -141,7 +141,7 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 		return
 	}
 	msg = msg.Keep()
-	res.Effects[len(res.Effects)-1].Message = msg // of the Deliver
+	res.Effects[len(res.Effects)-1].Message = msg // the Deliver effect shares the copy
 	b := m.newBody(msg, m.time, m.position())
 	slices.SortFunc(g.sessions, func(a, b *session) int { return cmp.Compare(a.createdAt, b.createdAt) })
 	for _, s := range g.sessions {
@@ -197,8 +197,8 @@ func (m *Machine) overflow(s *session, res *Result) {
 // A direct message has the topic $to/<client id>/… and goes to one session. It has no Deliver effect, so no subscription, history, bridge
 // or receipt ever sees it.
 //
-// The publisher's node sets Message.Direct when it checks the permission for that. So a message or will that was accepted below
-// level.Queues stays an ordinary one, whatever its topic and whenever it is published.
+// The publisher's node sets Message.Direct when it checks the permission to send direct messages. So a message or will that was accepted
+// below level.Queues stays an ordinary message, even if its topic begins with $to/ and it is published after the upgrade.
 
 // sendDirect sends a direct message. If the recipient has no room for it, sendDirect returns the recipient and the body, and otherwise nil.
 // A full recipient gets no Overflow, because it did not ask for the message.

@@ -66,7 +66,7 @@ const (
 	sessionConnected = 1 << iota
 	sessionPersistent
 	sessionWill
-	sessionUrgent // timer.urgent of its end
+	sessionUrgent // the timer that ends the session is urgent
 	sessionOvertook
 	sessionUser
 	sessionAnonymous
@@ -82,8 +82,8 @@ const (
 	queuedEnd
 )
 
-// Stores limit the length of keys, so a key contains at most maxName bytes of a topic, client ID, filter, ban value or
-// entry's key. If the name is longer, a zero byte, which no name contains, and a hash follow.
+// Stores limit the length of keys, so a key contains at most maxName bytes of a name, such as a topic, client ID or filter. A longer name
+// is cut off, and is followed by a zero byte and a hash of the full name. No name contains a zero byte.
 const maxName = 512
 
 func appendName(dst []byte, name string) []byte {
@@ -110,7 +110,7 @@ func (m *meta) appendKey(dst []byte) []byte { return append(dst, recordMeta) }
 
 func (m *meta) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, m.index, uint64(m.time), m.bodies)
-	if m.level > level.First { // level 1 has neither field
+	if m.level > level.First { // the record at level 1 has neither level nor gaps
 		dst = appendNumbers(dst, m.level, uint64(m.gaps))
 	}
 	return m.appendMembers(dst)
@@ -141,12 +141,12 @@ func (e *retainedEntry) appendKey(dst []byte) []byte {
 }
 
 func (e *retainedEntry) appendValue(dst []byte) []byte {
-	id := uint64(0) // none
+	id := uint64(0) // 0 means that there is no body
 	if e.body != nil {
 		id = e.body.id
 	}
 	dst = appendNumber(appendHolder(dst, e.account), e.Number)
-	if e.Gaps > 0 { // no record begins with 0 otherwise
+	if e.Gaps > 0 { // a leading 0 marks this field, since Index is never 0
 		dst = appendNumbers(dst, 0, uint64(e.Gaps))
 	}
 	dst = appendNumbers(dst, e.Index, uint64(e.Time), id)

@@ -2,8 +2,8 @@ package replica
 
 import "bytes"
 
-// EachRecord calls f for every record of the state, once each and in no particular order. It must be called directly
-// after a Flush. F may keep key and value, which are not modified later. It must not call the state machine.
+// EachRecord calls f for every record of the state, once each and in no particular order. It must be called directly after a Flush. The
+// function f may keep key and value, which are not modified later, but must not call the state machine.
 func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := walk{machine: m, f: f, bodies: map[*body]struct{}{}}
 	w.emit(&m.meta)
@@ -77,7 +77,7 @@ func (w *walk) session(s *session) {
 	}
 }
 
-// block passes the records of a block's deliveries to f, and those of the messages that no earlier block had.
+// block passes the records of a block's deliveries to f, and the records of their messages unless these were passed before.
 func (w *walk) block(b *block) {
 	w.emit(b)
 	for _, s := range b.singles {

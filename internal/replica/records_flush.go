@@ -10,8 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 
-// record is a part of the state that is stored and hashed as a unit. Its key follows from its value. See records.go for
-// the kinds.
+// record is a part of the state that is stored and hashed as a unit. Its key can be computed from its value. See records.go for the kinds.
 type record interface {
 	tracked() *recordState
 	appendKey(dst []byte) []byte
@@ -20,9 +19,9 @@ type record interface {
 
 // recordState tracks whether a record has changed, and what it contributes to the hash.
 type recordState struct {
-	seed        lthash.Seed // of the record as it is in the hash; only if recorded
+	seed        lthash.Seed // the record's current contribution to the hash; valid only if recorded is true
 	changeIndex int32       // 1 + its index in changes; 0: it has not changed
-	recorded    bool        // Flush has returned it, or Load has read it
+	recorded    bool        // the record is part of the hash: Flush has returned it, or Load has read it
 	deleted     bool        // the record was deleted
 }
 
@@ -77,8 +76,8 @@ func (c *changes) reset() {
 	*c = nil
 }
 
-// Flush calls f for each record that changed since the last Flush, sorted by key, and updates Hash. The value of a
-// deleted record is nil. F may keep key and value, which are not modified later. It must not call the state machine.
+// Flush calls f for each record that changed since the last Flush, sorted by key, and updates Hash. The value of a deleted record is nil.
+// The function f may keep key and value, which are not modified later, but must not call the state machine.
 //
 // The state machine remembers all changed records until the next Flush, so Flush has to be called regularly to limit memory use.
 func (m *Machine) Flush(f func(key, value []byte)) {
@@ -130,7 +129,7 @@ func (m *Machine) addUntracked() {
 // stateHasher keeps the hash of all records up to date.
 type stateHasher struct {
 	hash    lthash.Hash
-	sum     [sha256.Size]byte // of hash, as of the last Flush
+	sum     [sha256.Size]byte // hash.Sum() as of the last Flush
 	scratch []byte
 }
 
@@ -154,7 +153,7 @@ func (h *stateHasher) encode(r record) change {
 	return c
 }
 
-// appendElement appends what is hashed of a record. A deleted one has no value.
+// appendElement appends the bytes that are hashed for a record: key length, key and value. A deleted record has no value.
 func appendElement(dst []byte, r record) []byte {
 	var length [binary.MaxVarintLen16]byte
 	start := len(dst)
@@ -178,7 +177,7 @@ func (c change) compare(other change) int {
 	return cmp.Or(bytes.Compare(c.key, other.key), oneIf(other.deleted)-oneIf(c.deleted))
 }
 
-// replace makes the record take over from a deleted one with the same key.
+// replace makes the record inherit the hashed state of a deleted record with the same key, so that rehash treats it as an update.
 func (k *recordState) replace(old *recordState) {
 	k.seed, k.recorded = old.seed, true
 	old.recorded = false

@@ -39,9 +39,9 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 // loader is the state of Load.
 type loader struct {
 	machine       *Machine
-	decoder       decoder // of the current record
+	decoder       decoder // reads the current record
 	read          []byte  // the current record as it was read, in the form that is hashed
-	element       []byte  // the same as Flush would write it
+	element       []byte  // the current record as Flush would write it
 	last          []byte  // the previous key
 	clients       interner
 	bodies        map[uint64]*body    // by id
@@ -220,7 +220,7 @@ func (l *loader) client() string {
 	return s
 }
 
-// share returns the body with the given ID, which must have the same message as the retained one.
+// share returns the body with the given ID for a retained message. If that body was loaded before, it must hold the same message.
 func (l *loader) share(id uint64, e *retainedEntry) *body {
 	b, position := l.bodies[id], l.machine.positionOf(&e.Retained)
 	if b == nil {

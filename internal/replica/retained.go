@@ -12,8 +12,8 @@ type Retained struct {
 	Message *Message
 	Index   uint64
 	Time    int64  // start of the expiry interval, on the clock of Result.Time
-	Gaps    int64  // as Result.Gaps, from level.Queues on; 0 below
-	Number  uint32 // as Position.Number
+	Gaps    int64  // equal to Result.Gaps from level.Queues on; 0 at lower levels
+	Number  uint32 // see Position.Number
 	// ClientID is the publisher's client ID. It is needed for No Local [MQTT-3.8.3-3].
 	ClientID string
 }
@@ -30,7 +30,7 @@ type retained struct {
 	topics   topic.Names[*retainedEntry]
 	expiring container.Heap[*retainedEntry] // the earliest deadline first
 	bytes    int
-	replayed map[version]*body // the bodies of those that are queued for new subscriptions
+	replayed map[version]*body // bodies of the retained messages that are queued for new subscriptions
 }
 
 // retainedEntry is a retained message in the store.
@@ -126,9 +126,9 @@ func (s *retained) expire(now int64) {
 	}
 }
 
-// Retained calls f for each retained message whose topic matches the filter, sorted by topic, until f returns false. It
-// starts after the topic after, or with the first topic if that is empty, so that a caller can stop and continue later.
-// The filter must be valid. F must not call Apply.
+// Retained calls f for each retained message whose topic matches the filter, sorted by topic, until f returns false. Only topics that sort
+// behind the argument after are included, so that a caller can stop and continue later. The filter must be valid, and f must not call
+// Apply.
 func (m *Machine) Retained(filter, after string, f func(Retained) bool) {
 	m.retained.topics.Match(filter, after, func(_ string, e *retainedEntry) bool { return f(e.Retained) })
 }

@@ -9,21 +9,21 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// cursor marks how far a new subscription has got through the retained messages. Messages that were retained after the SUBSCRIBE are
-// skipped, since the session got them as new messages. Deliveries are sent in the order of their numbers, so the cursor reserves a number
-// for every message that was retained at the SUBSCRIBE, and later messages wait behind these.
+// cursor records how far a new subscription has got in receiving the retained messages. Messages that were retained after the SUBSCRIBE are
+// skipped, since the session got them as new messages. The cursor reserves one delivery number for every message that was retained at the
+// time of the SUBSCRIBE. Deliveries are sent in the order of their numbers, so newer messages wait for the retained ones.
 type cursor struct {
 	recordState
 	sub       *storedSubscription
-	options   subscriptionOptions // as of the SUBSCRIBE
-	index     uint64              // of the SUBSCRIBE
+	options   subscriptionOptions // the subscription's options at the time of the SUBSCRIBE
+	index     uint64              // index of the SUBSCRIBE
 	after     string              // the last topic examined
 	next, end uint64              // the reserved numbers that are unused: next to end-1
 }
 
 // PausedReplay is a Subscribe whose retained messages have not all been sent. See Replay.
 type PausedReplay struct {
-	Index  uint64 // of the Subscribe
+	Index  uint64 // index of the Subscribe
 	Number uint64 // the remaining messages must be sent before the deliveries from this number on
 }
 
@@ -49,7 +49,7 @@ func (m *Machine) dropCursor(h *storedSubscription) {
 	m.changes.drop(c)
 }
 
-// lastCursor returns nil if the session has none.
+// lastCursor returns the session's newest cursor, or nil if it has none.
 func (s *session) lastCursor() *cursor {
 	if len(s.cursors) == 0 {
 		return nil
@@ -57,7 +57,7 @@ func (s *session) lastCursor() *cursor {
 	return s.cursors[len(s.cursors)-1]
 }
 
-// pauses lists the Subscribes that have cursors.
+// pauses lists the session's Subscribes that still have retained messages to send.
 func (s *session) pauses() (list []PausedReplay) {
 	for i, c := range s.cursors {
 		if i == 0 || c.index != s.cursors[i-1].index {

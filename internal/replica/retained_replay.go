@@ -21,7 +21,7 @@ const (
 // Paused if there may be more. It sends nothing while an earlier Subscribe of the session is paused.
 type Replay struct {
 	Connection uint64
-	Index      uint64 // of the Subscribe
+	Index      uint64 // index of the Subscribe
 }
 
 func (r *Replay) connection() uint64 { return r.Connection }
@@ -101,8 +101,8 @@ func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
 	return !e.found()
 }
 
-// replay sends a cursor's next retained messages, sorted by topic and with the RETAIN flag [MQTT-3.3.1-8], and reports
-// whether there may be more. A refused message ends the replay: otherwise each batch would close another connection.
+// replay sends a cursor's next retained messages, sorted by topic and with the RETAIN flag [MQTT-3.3.1-8], and reports whether there may be
+// more. The replay ends when a message does not fit. Otherwise every further batch would close the client's connection again.
 func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 	if c.next == c.end || left.spent() {
 		return c.next < c.end

@@ -18,11 +18,11 @@ type sessions struct {
 	unconverted       []*block // blocks that are still stored in the old format, see convert
 }
 
-// session is the state of a client. Every connected client has one, and disconnected ones whose session is persistent.
+// session is the state of a client. Every connected client has one. A disconnected client has one only if its session is persistent.
 type session struct {
 	recordState
 	client     string
-	user       string // of conn
+	user       string // the user who logged in on conn
 	anonymous  bool   // conn has no user, and was made at level.Shares or above
 	account    *account
 	createdAt  uint64 // index of the CONNECT that created it; unique among sessions
@@ -37,15 +37,15 @@ type session struct {
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
 	queue         queue
 	bookmark      *bookmark      // nil unless subscriptions began in the history
-	cursors       []*cursor      // by ascending numbers
+	cursors       []*cursor      // sorted by their reserved delivery numbers
 	work          *sessionWork   // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
-	subscriptionBytes int // its part of sessions.subscriptionBytes
-	pages             int // those in unreleased that are not empty
+	subscriptionBytes int // this session's part of sessions.subscriptionBytes
+	pages             int // number of pages in unreleased that are not empty
 
-	willAt timer // only without a connection
-	endAt  timer // only without a connection
+	willAt timer // publishes the will; runs only while the client is disconnected
+	endAt  timer // ends the session; runs only while the client is disconnected
 
 	match match
 }
@@ -73,10 +73,10 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	var overtaken Conn
 	if old != nil {
-		if old.connected && old.user == c.User { // late messages are published under the session's user
+		if old.connected && old.user == c.User { // late messages are published as the session's user, so the user must be the same
 			overtaken = old.conn
 		}
-		if old.conn.Node == res.Node { // on another node it may reconnect because its node failed, which is no failure of its jobs
+		if old.conn.Node == res.Node { // a reconnect to another node may mean that the old node failed, so it fails no jobs
 			m.failOldestJobs(old, old.queue.next)
 		}
 		m.takeOver(old, present, res)
@@ -180,9 +180,9 @@ func (m *Machine) Stored(client string) bool {
 	return s != nil && s.expiry > 0
 }
 
-// When a client disconnects from one node and connects to another, its CONNECT may be ordered before the last messages
-// of the old connection. The client sends those at QoS 1 and 2 again, but not those at QoS 0. So from level.Queues on, late
-// messages at QoS 0 are still published, as long as the client's messages stay in order.
+// When a client disconnects from one node and connects to another, its CONNECT may be ordered before the last messages of the old
+// connection. The client resends messages at QoS 1 and 2, but not at QoS 0. So from level.Queues on, late messages at QoS 0 are still
+// published, as long as the client's messages stay in order.
 
 // overtake records that the session's connection has superseded conn.
 func (m *Machine) overtake(s *session, conn Conn) {
@@ -209,8 +209,8 @@ func (m *Machine) forgetOvertaken(s *session) {
 	}
 }
 
-// publishOvertaken publishes a late message at QoS 0 of the superseded connection. After a message at QoS 1 or 2, which
-// the client sends again, it accepts no more: later messages would overtake that one.
+// publishOvertaken publishes a late message at QoS 0 of the superseded connection. The first late message at QoS 1 or 2 ends this: the
+// client will resend that message, and later messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
 	if p.Message.QoS > 0 {
 		m.forgetOvertaken(s)

@@ -19,7 +19,7 @@ type block struct {
 	singles singles   // nil unless it is stored in the old format, with a record for each delivery
 
 	watched int   // 1 + its index in queue.expiring; 0: it is not there
-	expires int64 // if watched: no delivery expires earlier
+	expires int64 // no delivery of the block expires before this time; valid only if watched is not 0
 }
 
 func newBlock(s *session, number uint64, single bool) *block {
@@ -52,7 +52,7 @@ func (b *block) insert(number uint64, p pending, c *changes) int {
 	return i
 }
 
-// intern returns an equal via that the block already uses, or else v. So vias within a block can be compared by pointer.
+// intern returns a via that equals v and that the block already uses, or else v. So a block's vias can be compared by pointer.
 func (b *block) intern(v *via) *via {
 	for i := len(b.list) - 1; i >= 0 && v != nil; i-- {
 		if v.equal(b.list[i].via) {
@@ -94,8 +94,8 @@ func (b *block) appendKey(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordBlock, b.session), b.first)
 }
 
-// appendValue writes ranges of consecutive deliveries that differ only in their bodies. A range has its offset, length, flags and via. Each
-// body follows as the difference between its ID and the previous one, which is usually one byte.
+// appendValue encodes the block as ranges of consecutive deliveries that differ only in their bodies. A range starts with its offset,
+// length, flags and via. Each body ID follows as the difference from the previous ID, which usually takes one byte.
 func (b *block) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, b.session.createdAt, b.first)
 	id := uint64(0)

@@ -11,8 +11,8 @@ import (
 // Below level.Queues each delivery has a record of its own. Converting millions of them to blocks at once would stop all nodes for many
 // seconds, so each transaction after the upgrade converts only a few blocks.
 const (
-	convertEvery = 2_000_000 // ns of the state machine's time for each block
-	convertMost  = 4         // blocks in one transaction
+	convertEvery = 2_000_000 // one block is converted per this many ns of the state machine's time
+	convertMost  = 4         // maximum number of blocks that one transaction converts
 )
 
 // single is the record of one delivery.

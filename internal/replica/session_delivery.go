@@ -5,8 +5,8 @@ import "slices"
 // pending is an unfinished delivery. There may be millions, so it takes only 24 bytes and shares its message with others.
 type pending struct {
 	body     *body
-	via      *via  // nil for most
-	offset   uint8 // of its number in its block
+	via      *via  // nil unless there is a shared subscription or a subscription identifier
+	offset   uint8 // the delivery's number minus block.first
 	qos      byte
 	retain   bool
 	order    bool
@@ -84,7 +84,7 @@ type body struct {
 	uses     int // number of pending deliveries and jobs
 	jobs     int // number of jobs
 	claims   claims
-	sender   *account // of a direct message, from level.Shares on; else nil
+	sender   *account // the sender of a direct message, from level.Shares on; otherwise nil
 }
 
 func (m *Machine) newBody(msg *Message, time int64, position Place) *body {

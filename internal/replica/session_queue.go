@@ -14,16 +14,16 @@ import (
 type queue struct {
 	next    uint64 // number of the next delivery
 	offered uint64 // deliveries below this number may have been sent; those from it on have not
-	// The session's record stores next minus implied. The last implied deliveries were all queued while the client was disconnected and are
-	// unfinished, so Load can count them. Thus a message for a disconnected session changes one record, not two.
+	// implied counts the newest deliveries that were queued while the client was disconnected and are all unfinished. The session's record
+	// stores next minus implied, and Load counts them again. So queuing for a disconnected session changes only a block's record.
 	implied uint64
 
 	blocks   []*block                   // by ascending numbers
-	emptied  int                        // number of those that are empty, until compact removes them
+	emptied  int                        // number of empty blocks that compact has not removed yet
 	live     int                        // number of unfinished deliveries
-	replayed int                        // number of those that are retained messages for new subscriptions
-	direct   struct{ count, bytes int } // the direct messages among them, which have separate limits
-	bytes    int                        // size of those that are neither retained nor direct messages
+	replayed int                        // how many of the deliveries are retained messages for new subscriptions
+	direct   struct{ count, bytes int } // the deliveries of direct messages, which have separate limits
+	bytes    int                        // size of the deliveries that are neither retained nor direct messages
 	expiring container.Heap[*block]     // the blocks with unsent deliveries that can expire
 }
 
@@ -44,7 +44,7 @@ func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
 	return count < m.limits.Queue && bytes+b.message.size()+own <= m.limits.QueueBytes
 }
 
-// roomInAll reports whether the limits for all queues together allow one more delivery, if each has the given overhead.
+// roomInAll reports whether the limits for all queues together allow one more delivery. Overhead is added for every delivery.
 func (m *Machine) roomInAll(b *body, own, overhead int) bool {
 	fresh := oneIf(b.uses == 0)*b.message.size() + own
 	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
@@ -118,7 +118,7 @@ func (m *Machine) countDelivery(s *session, p *pending, sign int) {
 	}
 }
 
-// search returns the index that the block of a number has, or would have.
+// search returns the index in q.blocks of the block for a delivery number, or where that block would be inserted.
 func (q *queue) search(number uint64) (i int, found bool) {
 	first := number - number%blockSize
 	if last := len(q.blocks) - 1; last >= 0 && q.blocks[last].first == first {
@@ -127,7 +127,7 @@ func (q *queue) search(number uint64) (i int, found bool) {
 	return slices.BinarySearchFunc(q.blocks, first, func(b *block, first uint64) int { return cmp.Compare(b.first, first) })
 }
 
-// blockFor returns the block for a new delivery, and creates it if necessary. With single, a new block is stored in the old format.
+// blockFor returns the block for a new delivery, and creates it if necessary. If single is true, a new block uses the old format.
 func (s *session) blockFor(number uint64, single bool) *block {
 	q := &s.queue
 	i, found := q.search(number)
@@ -153,7 +153,7 @@ func (q *queue) find(number uint64) (*block, int) {
 	return nil, 0
 }
 
-// from returns the deliveries from a number on, with their numbers. The queue must not change meanwhile.
+// from returns the deliveries numbered least or higher, with their numbers. The queue must not change during the iteration.
 func (q *queue) from(least uint64) iter.Seq2[uint64, *pending] {
 	return func(yield func(uint64, *pending) bool) {
 		start, _ := q.search(least)
@@ -227,8 +227,8 @@ func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
 	return Applied
 }
 
-// Only deliveries that were never offered to a connection expire in the state. Others may have been sent, which only the
-// connection's node can tell.
+// The state machine lets a delivery expire only if it was never offered to a connection. An offered delivery may already have been sent,
+// and only the connection's node knows whether it was.
 
 // offer records that all queued deliveries may be sent from now on, and returns the lowest number that was not offered
 // before.

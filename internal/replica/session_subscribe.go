@@ -23,15 +23,15 @@ type storedSubscription struct {
 	subscriptionOptions
 	session *session
 	filter  string
-	joined  uint64  // index of the SUBSCRIBE that created it, which orders the members of a shared one; 0 if not shared
-	cursor  *cursor // nil unless it has retained messages yet to get
+	joined  uint64  // index of the SUBSCRIBE that created a shared subscription, which orders its group; 0 if not shared
+	cursor  *cursor // nil unless retained messages remain to be sent
 }
 
 // levelOverhead is the estimated memory, in bytes, that a level of a topic filter takes in addition to its name.
 const levelOverhead = 256
 
-// SubscriptionCost returns the size of a subscription that counts towards Limits.SubscriptionBytes. Brokers count
-// those of local sessions in the same way.
+// SubscriptionCost returns the size of a subscription that counts towards Limits.SubscriptionBytes. Brokers use the same size for the
+// subscriptions of local sessions.
 func SubscriptionCost(filter string) int {
 	return 2*len(filter) + levelOverhead*(2+strings.Count(filter, "/"))
 }

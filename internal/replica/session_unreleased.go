@@ -6,16 +6,16 @@ import (
 	"slices"
 )
 
-// page is a set of packet identifiers of a session that wait for PUBREL, out of a range of 256.
+// page holds those packet identifiers of a session that wait for PUBREL and lie in one range of 256 identifiers.
 type page struct {
 	recordState
 	session *session
 	number  byte      // the range starts at 256 × number
-	ids     [4]uint64 // a bit each
+	ids     [4]uint64 // one bit for each identifier
 }
 
-// A session's pages count towards PoolWillBytes, except for the first freePages, which hold 1,024 consecutive identifiers. They do not
-// count towards Limits.SessionBytes, because a state from below level.Shares may have reached that limit without them.
+// A session's pages count towards PoolWillBytes, except for the first freePages, which are enough for 1,024 consecutive identifiers. Pages
+// do not count towards Limits.SessionBytes, because a state from below level.Shares may already be at that limit.
 const (
 	freePages    = 5
 	pageOverhead = 192

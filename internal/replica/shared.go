@@ -13,7 +13,7 @@ type groups struct {
 	byName  map[string]*group // by $share/group/filter
 	filters topic.Trie[*group, struct{}]
 
-	// During reassignShared, the account that gives deliveries away. Moving them to its other sessions needs no more of its share.
+	// reassigning is the account whose deliveries reassignShared is moving. A move within that account skips the check of its share.
 	reassigning *account
 }
 
@@ -96,7 +96,7 @@ func (all *groups) setNext(g *group, index int) {
 	all.changes.touch(g)
 }
 
-// How well a member can take a message. The member with the highest ability gets it; among equals, the next one in round-robin order.
+// A member's ability to take a message. The member with the highest ability gets the message. Round robin decides between equals.
 const (
 	unable  = iota
 	waiting // not connected, but with a persistent session
@@ -188,7 +188,7 @@ func (m *Machine) reassignShared(s *session, res *Result) {
 	m.groups.reassigning = s.account
 	defer func() { m.groups.reassigning = nil }()
 	q := &s.queue
-	refused := map[string]int{} // by group: size of the smallest message that no member could take
+	refused := map[string]int{} // for each group, the size of the smallest message that no member could take
 	for _, p := range q.fromGroups() {
 		size := p.body.message.size()
 		smallest, known := refused[p.group()]

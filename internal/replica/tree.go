@@ -46,7 +46,7 @@ const keptItems = 64
 
 // add adds the leaf of a transaction.
 func (t *tree) add(res *Result) {
-	if res.salt == (leaf.Salt{}) { // the sender was still at a lower level; use a part of the event's ID that clients never see
+	if res.salt == (leaf.Salt{}) { // a sender at a lower level sends no salt; derive one from event ID bytes that clients never see
 		res.salt = deriveSalt(leaf.Salt(t.event[16:]), res.Index)
 	}
 	res.Entry(&t.entry)
@@ -79,7 +79,7 @@ func (r *Result) Entry(e *leaf.Entry) {
 	if messages < 2 {
 		return
 	}
-	for i := range e.Items { // a receipt shows its message's salt, which must not reveal the others'
+	for i := range e.Items { // a receipt shows the salt of its message, so each message needs a salt of its own
 		if it := &e.Items[i]; it.Kind == leaf.Message {
 			it.Salt = deriveSalt(r.salt, uint64(it.Number))
 		}
@@ -107,7 +107,7 @@ func (d *decoder) salt() (s leaf.Salt) {
 	return s
 }
 
-// deriveSalt returns salt number n of a secret. No derived salt reveals the secret or another salt.
+// deriveSalt derives the nth salt from a secret. No derived salt reveals the secret or another salt.
 func deriveSalt(secret leaf.Salt, n uint64) leaf.Salt {
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(make([]byte, 0, len(secret)+8), secret[:]...), n))
 	return leaf.Salt(sum[:])

@@ -5,20 +5,20 @@ import (
 	"strings"
 )
 
-// This file has the views of the state for operators. Nothing here changes the state. Unless a function says otherwise, its sequence has no
-// order, and transactions may be applied while it is iterated, as with a Go map.
+// This file has the read-only views of the state for operators. Unless a function says otherwise, a returned sequence is unordered, and
+// transactions may be applied during the iteration, with the same effect as changing a Go map in a range loop.
 
 // SessionView describes a session, local or persistent.
 type SessionView struct {
 	ClientID      string
-	Node          int // of its connection, or of the last one
+	Node          int // the member that has the client's connection, or had the last one
 	Connected     bool
 	Lasting       bool
 	Expiry        uint32 // seconds
-	Ends          int64  // on the clock of Result.Time; 0: it is connected, or never ends
+	Ends          int64  // when the session ends, on the clock of Result.Time; 0 if it is connected or never ends
 	Will          *Message
-	Subscriptions int // of a local session only the shared ones
-	Unfinished    int // deliveries
+	Subscriptions int // for a local session, only shared subscriptions and work queues count
+	Unfinished    int // number of unfinished deliveries
 }
 
 func (s *session) view() SessionView {
@@ -51,7 +51,7 @@ func (m *Machine) ViewSessions() iter.Seq[SessionView] {
 	}
 }
 
-// Sleeping returns the number of sessions without a connection.
+// Disconnected returns the number of sessions without a connection.
 func (m *Machine) Sleeping() int { return len(m.sessions.byClient) - m.counts.Connections }
 
 func (h *storedSubscription) view() Subscription {
@@ -87,7 +87,7 @@ func (m *Machine) ViewSubscriptions(client string) iter.Seq[Subscription] {
 	}
 }
 
-// Subscribers returns the client IDs of the sessions whose subscriptions match a topic, once for each of these.
+// Subscribers returns the client IDs of the sessions whose subscriptions match a topic. An ID occurs once for each match.
 func (m *Machine) Subscribers(topic string) (ids []string) {
 	m.sessions.filters.Match(topic, func(s *session, _ subscriptionOptions) { ids = append(ids, s.client) })
 	m.groups.filters.Match(topic, func(g *group, _ struct{}) {
@@ -98,7 +98,7 @@ func (m *Machine) Subscribers(topic string) (ids []string) {
 	return ids
 }
 
-// ViewQueue returns the unfinished deliveries of a session, oldest first. Nothing may be applied meanwhile.
+// ViewQueue returns the unfinished deliveries of a session, oldest first. Apply must not be called during the iteration.
 func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	return func(yield func(*Delivery) bool) {
 		if s := m.sessions.byClient[client]; s != nil {
@@ -111,7 +111,7 @@ func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	}
 }
 
-// RetainedFrom returns the retained message with the first topic that has the prefix and is not less than from, if there is one.
+// RetainedFrom returns the first retained message, in topic order, whose topic has the prefix and does not sort before from.
 func (m *Machine) RetainedFrom(prefix, from string) (r Retained, ok bool) {
 	if e, found := m.retained.topics.From(max(prefix, from)); found && strings.HasPrefix(e.Message.Topic, prefix) {
 		return e.Retained, true

@@ -15,13 +15,13 @@ import (
 // What users call a queue ($queue/name/filter) is a workQueue here, since each session has a queue too. Its messages are jobs, and its
 // members are workers. A job stays in its queue until a worker has acknowledged it.
 
-// QueueSettings are the settings of a work queue. In commands, a zero field means the present value, or else the default.
+// QueueSettings are the settings of a work queue. In a command, a zero field keeps the current value, or gives a new queue the default.
 type QueueSettings struct {
-	Messages uint32 // limit on its jobs, and likewise on its dead letters
-	Bytes    uint32 // the same for their size
-	Expiry   uint32 // seconds without a member after which it is removed, or Never
+	Messages uint32 // maximum number of jobs, and separately of dead letters
+	Bytes    uint32 // maximum total size of the jobs, and separately of the dead letters
+	Expiry   uint32 // seconds without a member after which the queue is removed, or Never
 	Attempts uint32 // failures after which a job becomes a dead letter
-	Prefetch uint32 // unacknowledged jobs of one member
+	Prefetch uint32 // maximum number of unacknowledged jobs of one member
 }
 
 // The default and the largest value of each setting.
@@ -36,7 +36,7 @@ func (s QueueSettings) Valid() bool {
 	return s.Messages <= most.Messages && s.Bytes <= most.Bytes && s.Attempts <= most.Attempts && s.Prefetch <= most.Prefetch
 }
 
-// or fills in the zero fields.
+// or returns s with each zero field replaced by that field of t.
 func (s QueueSettings) or(t QueueSettings) QueueSettings {
 	return QueueSettings{
 		cmp.Or(s.Messages, t.Messages), cmp.Or(s.Bytes, t.Bytes), cmp.Or(s.Expiry, t.Expiry), cmp.Or(s.Attempts, t.Attempts),
@@ -44,15 +44,15 @@ func (s QueueSettings) or(t QueueSettings) QueueSettings {
 	}
 }
 
-// work has all work queues.
+// work holds all work queues.
 type work struct {
 	byName   map[string]*workQueue
-	dropping topic.Trie[*workQueue, struct{}] // the filters of those that drop when they are full
-	refusing topic.Trie[*workQueue, struct{}] // of the others
-	idle     container.Heap[*workQueue]       // those without members that expire
-	expiring container.Heap[*jobExpiry]       // of the waiting jobs
+	dropping topic.Trie[*workQueue, struct{}] // filters of the queues with the policy DropNew
+	refusing topic.Trie[*workQueue, struct{}] // filters of the queues with the policy RefuseNew
+	idle     container.Heap[*workQueue]       // queues that have no members and will expire
+	expiring container.Heap[*jobExpiry]       // expiry times of the waiting jobs
 
-	bytes int64 // of all jobs, as they count towards Limits.QueuedBytes
+	bytes int64 // size of all jobs, as counted towards Limits.QueuedBytes
 
 	matched []*workQueue // empty between messages
 	due     []*lane      // the lanes that assignJobs has to examine; empty between transactions
@@ -62,12 +62,12 @@ type workQueue struct {
 	recordState
 	heapIndex // in work.idle
 	QueueSettings
-	account    *account // of whoever created it
+	account    *account // the account that is charged for the queue
 	policy     QueuePolicy
 	filter     string
 	live, dead lane
 	serial     uint64 // the last value given to job.serial or worker.servedAt
-	idleSince  int64  // 0 while it has members
+	idleSince  int64  // when the expiry timer started; 0 if the queue has members or never expires
 	dropped    uint64 // messages for which a lane had no room
 	refusing   bool   // see updateRefusing
 }
@@ -78,11 +78,11 @@ type lane struct {
 	name     string
 	waiting  container.Heap[*job]
 	assigned map[*job]struct{}
-	jobs     int // number of waiting and assigned ones
-	bytes    int // their size
+	jobs     int // number of waiting and assigned jobs
+	bytes    int // total size of these jobs
 	workers  map[*session]*worker
-	ready    container.Heap[*worker] // those that can take a job
-	due      bool                    // it is in work.due
+	ready    container.Heap[*worker] // the workers that can take a job
+	due      bool                    // the lane is in work.due
 }
 
 // heapIndex is 1 + the index of an item in its heap, or 0 if it is not there.
@@ -95,7 +95,7 @@ func (h *heapIndex) Moved(index int) { *h = heapIndex(index + 1) }
 func removeFromHeap[T container.Item[T]](heap *container.Heap[T], at heapIndex) {
 	if at > 0 {
 		heap.Remove(int(at) - 1)
-		if cap(*heap) > 64 { // small ones fill and drain all the time
+		if cap(*heap) > 64 { // small heaps fill and drain all the time, so they keep their memory
 			*heap = shrunk(*heap)
 		}
 	}
@@ -174,7 +174,7 @@ type QueueView struct {
 	Name, Filter string
 	Live, Dead   LaneView
 	Dropped      uint64 // messages for which it had no room
-	Ends         int64  // on the clock of Result.Time; MaxInt64: it has members, or never expires
+	Ends         int64  // when the queue expires, on the clock of Result.Time; MaxInt64 if it has members or never expires
 	AtLimit      QueuePolicy
 	Owner        Holder
 	Refusing     bool // it is full, and refuses publishers

@@ -8,17 +8,17 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// QueueTerms is what a Subscribe needs to join work queues.
+// QueueTerms holds the parameters that a Subscribe needs to join work queues.
 type QueueTerms struct {
-	Settings QueueSettings // of those that it creates
-	Window   uint16        // how many unacknowledged messages the connection takes; at least 1
+	Settings QueueSettings // settings for the queues that the Subscribe creates
+	Window   uint16        // maximum number of unacknowledged messages on the connection; at least 1
 }
 
-// SetQueue creates a work queue or changes its settings. It is an operator's command. The outcome is Unknown if there is neither a
-// queue nor a filter, and Stale if the queue has another filter. Lower limits discard nothing.
+// SetQueue creates a work queue or changes its settings. It is an operator's command. The outcome is Unknown if the queue does not exist
+// and Filter is empty, and Stale if the queue has a different filter. Lowering a limit does not discard messages.
 type SetQueue struct {
 	Name     string
-	Filter   string // may be empty
+	Filter   string // may be empty for an existing queue
 	Settings QueueSettings
 	AtLimit  QueuePolicy // must be zero below level.Shares
 }
@@ -91,7 +91,7 @@ func (c *RemoveQueue) Append(dst []byte) []byte {
 	return appendString(append(dst, kindRemoveQueue), c.Name)
 }
 
-// append appends what precedes the encoding of a Subscribe with these terms, which may be nil.
+// append appends the terms as a prefix of a Subscribe's encoding. It appends nothing if t is nil.
 func (t *QueueTerms) append(dst []byte) []byte {
 	if t == nil {
 		return dst

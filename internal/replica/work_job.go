@@ -17,9 +17,9 @@ type job struct {
 	serial    uint64
 	body      *body
 	failures  uint32
-	expiry    *jobExpiry // nil if the message has none
-	holder    *session   // nil while it waits
-	number    uint64     // of the delivery to the holder
+	expiry    *jobExpiry // nil if the message does not expire
+	holder    *session   // the session that the job is assigned to; nil while the job waits
+	number    uint64     // delivery number in that session
 }
 
 // jobOverhead is the memory that a job takes beyond deliveryOverhead, in bytes.
@@ -59,7 +59,7 @@ func (m *Machine) offerJob(l *lane, b *body) {
 	q := l.queue
 	m.changes.touch(q)
 	var over excess
-	if l == &q.live { // a dead letter only replaces a job
+	if l == &q.live { // a dead letter takes the room of the job that it was, so its share is not checked
 		over = m.exceedsJobs(q.account, b, 1, jobOverhead)
 	}
 	switch full := q.policy == DropNew && !l.hasRoom(b.message.size()); {
@@ -218,7 +218,7 @@ func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
 }
 
 // failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if that job's number is below unsent. The
-// other jobs were probably only prefetched, and must not become dead letters along with one that crashes every client.
+// other jobs were probably only prefetched. They must not become dead letters just because the oldest job crashes every client.
 func (m *Machine) failOldestJobs(s *session, unsent uint64) {
 	if s.work == nil {
 		return
@@ -232,7 +232,7 @@ func (m *Machine) failOldestJobs(s *session, unsent uint64) {
 	}
 }
 
-// wake makes assignJobs look at a lane.
+// wake schedules a lane for assignJobs if it has both waiting jobs and ready workers.
 func (w *work) wake(l *lane) {
 	if !l.due && len(l.waiting) > 0 && len(l.ready) > 0 {
 		l.due, w.due = true, append(w.due, l)

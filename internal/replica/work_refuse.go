@@ -5,13 +5,13 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// A work queue with the policy RefuseNew never drops a message because of its own limits. A Publish that it has no room for is Refused, and
-// has no effect at all. Wills, imports and dead letters cannot be refused, so they may exceed the limits. The queue also refuses while its
-// dead letters are at the limit, which bounds their number.
+// A work queue with the policy RefuseNew never drops a message because of its own limits. If it has no room for a Publish, the Publish is
+// Refused and has no effect at all. Wills, imports and dead letters cannot be refused, so they may exceed the limits. The queue also
+// refuses publishers while its dead letters are at the limit, which bounds their number.
 //
 // Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to stop all publishers.
 
-// QueuePolicy says what a full work queue does with a new message. In commands, zero means the present one, or else DropNew.
+// QueuePolicy says what a full work queue does with a new message. In a command, zero keeps the current policy, at first DropNew.
 type QueuePolicy byte
 
 // The policies.
@@ -49,7 +49,7 @@ func (m *Machine) setPolicy(q *workQueue, p QueuePolicy) {
 	m.updateRefusing(q)
 }
 
-// policy reads the policy that may end a SetQueue or a queue's record.
+// policy reads the optional policy at the end of a SetQueue or of a queue's record. It returns 0 if there is none.
 func (d *decoder) policy() QueuePolicy {
 	if len(d.Rest) == 0 || d.level < level.Shares {
 		return 0
@@ -86,7 +86,7 @@ func (m *Machine) refuses(msg *Message) bool {
 		!m.allows(m.exceedsQueues(matched, msg, jobs, jobOverhead)))
 }
 
-// exceedsQueues checks the share of each queue as if it got all the jobs, so that it does not matter which is served first.
+// exceedsQueues checks the share of each queue as if that queue got all the jobs, so that the order of the queues does not matter.
 func (m *Machine) exceedsQueues(queues []*workQueue, msg *Message, jobs, own int) (first excess) {
 	b := &body{message: msg}
 	for _, q := range queues {
@@ -97,8 +97,8 @@ func (m *Machine) exceedsQueues(queues []*workQueue, msg *Message, jobs, own int
 	return first
 }
 
-// RefusesImports reports whether one of the Imports matches a queue with the policy RefuseNew that is full, or whose share cannot hold them
-// all.
+// RefusesImports reports whether one of the Import commands matches a queue with the policy RefuseNew that is full, or whose share is too
+// small for all matching imports.
 func (m *Machine) RefusesImports(imports []Command) (full bool) {
 	var matched []*workQueue
 	size := 0

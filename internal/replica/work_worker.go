@@ -13,10 +13,10 @@ type worker struct {
 	lane     *lane
 	session  *session
 	window   uint16 // see QueueTerms
-	servedAt uint64 // the queue's serial when it joined or last got a job
+	servedAt uint64 // the queue's serial at the time when the worker joined or last got a job
 }
 
-// workerCost is what a worker counts towards Limits.SubscriptionBytes.
+// workerCost is the size of a worker that counts towards Limits.SubscriptionBytes.
 const workerCost = 4 * levelOverhead
 
 // Before implements container.Item.
@@ -32,7 +32,7 @@ func (w *worker) view() Subscription {
 type sessionWork struct {
 	workers map[*lane]*worker
 	jobs    map[uint64]*job // by delivery number
-	load    map[*lane]int   // how many of them each lane has
+	load    map[*lane]int   // number of assigned jobs from each lane
 }
 
 // ensureWork returns the session's sessionWork, and creates it if necessary.
@@ -53,8 +53,8 @@ func (s *session) workers() map[*lane]*worker {
 // joins reports whether one of the command's filters names a work queue.
 func (c *Subscribe) joins(filter string) bool { return c.Queues != nil && topic.IsQueue(filter) }
 
-// joinQueue makes a session a member of a queue, which it creates if necessary. The subscription must have the queue's filter,
-// since that is what its node has checked the permissions for. It grants QoS 1 at most: a job may be sent more than once.
+// joinQueue makes a session a member of a queue, and creates the queue if necessary. The subscription must have the queue's filter, since
+// the client's node has checked the permissions for that filter. QoS 1 is the highest grant, since a job may be sent more than once.
 func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.ReasonCode {
 	name, filter, ok := topic.ParseQueue(want.Filter)
 	l := m.work.lane(name)

@@ -19,7 +19,7 @@ const (
 	flagsEnd   = 1 << 7
 )
 
-// The byte after a message's envelope says in which form its content follows.
+// The byte after a message's envelope (see appendEnvelope) says whether the content follows in full or only as a hash.
 const (
 	formWhole = iota
 	formErased
@@ -42,7 +42,7 @@ func (e *Entry) Append(dst []byte) []byte {
 	return dst
 }
 
-// appendStamp appends what precedes the items.
+// appendStamp appends the start of an entry's encoding: time, event, gaps and the number of items.
 func (e *Entry) appendStamp(dst []byte, count uint64) []byte {
 	dst = append(binary.BigEndian.AppendUint64(dst, uint64(e.Time)), e.Event[:]...)
 	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Gaps)), count)
@@ -117,7 +117,7 @@ type decoder struct{ codec.Decoder }
 
 func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, ErrMalformed)} }
 
-// stamp reads what precedes the items, and returns their count.
+// stamp reads what appendStamp wrote, and returns the number of items.
 func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
 	e.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	d.fill(e.Event[:])
@@ -125,7 +125,7 @@ func (d *decoder) stamp(e *Entry, maxItems uint64) uint64 {
 	return d.AtMost(maxItems)
 }
 
-// item overwrites an item.
+// item decodes the next item, and overwrites all fields of its argument.
 func (d *decoder) item(it *Item) {
 	flags, topic := byte(d.AtMost(flagsEnd-1)), it.Topic
 	*it = Item{Node: int(d.AtMost(math.MaxUint16)), ClientID: d.text(it.ClientID), User: d.text(it.User)}
@@ -158,7 +158,7 @@ func (d *decoder) block() []byte {
 	return nil
 }
 
-// text reads a string. It does not allocate if that equals the previous one, which is common.
+// text reads a string. If it equals previous, which is common, text returns previous and does not allocate.
 func (d *decoder) text(previous string) string {
 	if b := d.block(); string(b) != previous {
 		return string(b)

@@ -4,7 +4,7 @@ package leaf
 
 import "github.com/foxmq/foxmq/internal/util/merkle"
 
-// Entry is what happened at one index. The index itself is the entry's position in the tree.
+// Entry records what happened at one index of the stream. The index is not stored, since it follows from the position in the tree.
 type Entry struct {
 	Time  int64   // consensus time, ns since 1970
 	Gaps  int64   // the part of Time that does not count for expiry
@@ -35,7 +35,7 @@ type Item struct {
 	User     string // empty if the client was anonymous, or connected below level.Queues
 
 	// The other fields belong to messages.
-	Number    uint32 // among the messages of the index, from 0
+	Number    uint32 // the message's number among the messages of the entry, from 0
 	Topic     string
 	QoS       byte
 	Retain    bool

@@ -10,7 +10,7 @@ import (
 
 // Hasher hashes entries. It reuses a buffer, so it does not allocate. The zero value is ready for use.
 //
-// Concurrency: for one goroutine.
+// A Hasher must be used by one goroutine at a time.
 type Hasher struct {
 	buffer  []byte
 	decoded [1]Item
@@ -94,7 +94,7 @@ func (h *Hasher) Erase(it *Item) {
 	}
 }
 
-// copied is the size up to which it is faster to copy a message and hash it in one call.
+// copied is the message size in bytes up to which copying the message and hashing it in one call is faster than hashing it in parts.
 const copied = 1024
 
 // short reports whether the item is a message that is not erased, and is short enough to be copied for hashing.
@@ -107,7 +107,7 @@ func (it *Item) appendContentHead(dst []byte) []byte {
 	return binary.AppendUvarint(append(dst, it.Salt[:]...), uint64(len(it.Properties)))
 }
 
-// content returns the hash of the part of a message that can be erased. It keeps what is in the buffer.
+// content returns the hash of the part of a message that can be erased. It preserves the bytes that are already in h.buffer.
 func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 	if it.Erased {
 		return it.Content
@@ -128,7 +128,7 @@ func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 	return sum
 }
 
-// Digest returns what members vote on: the head, together with the digest of the rest of their state.
+// Digest returns the hash on which members vote. It combines the head with the digest of the rest of their state.
 func (h Head) Digest(state merkle.Hash) merkle.Hash {
 	return sha256.Sum256(append(h.Append([]byte("foxmq stream 1\n")), state[:]...))
 }
@@ -136,12 +136,12 @@ func (h Head) Digest(state merkle.Hash) merkle.Hash {
 // batchEntries is how many entries are hashed together. Their bytes should fit into the processor's L1 cache.
 const batchEntries = 64
 
-// Tree grows the stream's tree. It hashes entries in batches, which is twice as fast as Hasher.Leaf and merkle.Edge.Add. The zero value
-// is the empty tree.
+// Tree builds the stream's Merkle tree. It hashes entries in batches, which is twice as fast as Hasher.Leaf and merkle.Edge.Add. The zero
+// value is the empty tree.
 //
-// Concurrency: for one goroutine.
+// A Tree must be used by one goroutine at a time.
 type Tree struct {
-	edge     merkle.Edge  // without the batch
+	edge     merkle.Edge  // the tree's edge before the current batch
 	leaves   merkle.Batch // the hash input of each entry in the batch
 	contents merkle.Batch // the hash input of each short message in the batch
 	holes    []int        // the offsets in leaves where the hashes of those messages go

@@ -13,7 +13,7 @@ const (
 	Client = "client"
 	Group  = "shared subscription"
 	Bridge = "bridge"
-	Pool   = "pool" // of a refusal
+	Pool   = "pool" // the pool in which a share or quota refused a request
 )
 
 // Owner identifies the recipient of dropped messages, or the sender if there is no recipient. Clients choose these names, so they must be
@@ -41,8 +41,8 @@ type Drop struct {
 
 // Bounds of a Ledger.
 const (
-	MaxOwners = 16  // for each reason
-	maxName   = 128 // characters
+	MaxOwners = 16  // owners that are listed for each reason
+	maxName   = 128 // characters of a name
 )
 
 // Total is what a node has counted for one reason since it started.
@@ -93,7 +93,7 @@ func shorten(name string) string {
 	return fmt.Sprintf("%.*s", maxName, name)
 }
 
-// Snapshot returns a total for each of Reasons, in that order, also for those that have not occurred.
+// Snapshot returns one total for each reason, in the order of Reasons. It includes reasons that have not occurred.
 func (l *Ledger) Snapshot() []Total {
 	l.mu.Lock()
 	defer l.mu.Unlock()

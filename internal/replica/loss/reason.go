@@ -2,8 +2,8 @@
 //
 // Code that drops a message reports a [Drop], and the node's [Ledger] adds these up. Status, pages, log and alerts all read the ledger.
 //
-// Every node applies the same stream, so every node counts what queues, persistent sessions, shared subscriptions and bridges
-// drop. What happens on a connection is counted only by the node that has it. The counts of several nodes must not be added.
+// Every node applies the same stream, so every node counts the drops of queues, persistent sessions, shared subscriptions and bridges. A
+// drop on a connection is counted only by the node that has the connection. The counts of several nodes must therefore not be added up.
 package loss
 
 // Reason is why a message was dropped.
@@ -44,7 +44,7 @@ const (
 // Description explains a Reason to an operator.
 type Description struct {
 	Name    string // in JSON, metrics and logs
-	Fault   bool   // nobody asked for the loss, so it deserves a warning
+	Fault   bool   // the loss was not intended by a client or operator, so it causes a warning
 	Refusal bool   // the count is of refused requests; nothing was lost, since the clients were told
 	AtMost  bool   // the count is of stream indexes, which is an upper bound on the messages
 	Cause   string // a sentence that says what happened
@@ -169,7 +169,7 @@ func (r Reason) Describe() Description { return descriptions[r] }
 // String returns the reason's name.
 func (r Reason) String() string { return descriptions[r].Name }
 
-// Reasons returns all reasons, the faults first.
+// Reasons returns all reasons. Those with Description.Fault come first.
 func Reasons() []Reason {
 	all := make([]Reason, len(descriptions))
 	for i := range all {
@@ -178,7 +178,7 @@ func Reasons() []Reason {
 	return all
 }
 
-// Named returns the reason with that name. A newer node may report one that this program does not know.
+// Named returns the reason with that name. Ok is false for an unknown name, which a newer node may report.
 func Named(name string) (r Reason, ok bool) {
 	for i := range descriptions {
 		if descriptions[i].Name == name {

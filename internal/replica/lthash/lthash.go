@@ -25,7 +25,7 @@ const (
 	size  = 2 * lanes // bytes
 )
 
-// Seed represents an element. It is all that is needed to remove the element.
+// Seed is the SHA-256 of an element. An element can be added or removed by its seed alone.
 type Seed [sha256.Size]byte
 
 // SeedOf returns the element's seed. Different elements must have different encodings.
@@ -62,7 +62,7 @@ func (h *Hash) Remove(s *Seed) {
 func (h *Hash) expand(s *Seed) {
 	block, err := aes.NewCipher(s[:])
 	if err != nil {
-		panic(err) // only for a key of another length
+		panic(err) // cannot happen: a seed has the length of an AES-256 key
 	}
 	clear(h.stream[:])
 	var zero [aes.BlockSize]byte
