@@ -277,6 +277,11 @@ func TestLibrdkafkaMock(t *testing.T) {
 			equal(t, string(out), "1\n2\n3\n")
 			b.from("out")
 			b.Cluster = "c2"
+			b.Troubles = func(subject string, cause error) {
+				if cause != nil {
+					t.Errorf("%s: %v", subject, cause)
+				}
+			}
 			b.receive()
 			equal(t, b.expect("1", "2", "3")[2].Topic, "k/3")
 		})

@@ -60,7 +60,8 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		c := &conn{settings: s, bridge: b, targetPositions: map[string]connector.Place{}}
 		// Kafka 4 adds a second transaction protocol. storePositions uses the first, which all brokers support.
 		versions := kversion.V3_7_0()
-		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock answers later ones wrongly
+		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock broker encodes later versions of these two answers wrongly
+		versions.SetMaxKeyVersion(kmsg.ListOffsets.Int16(), 3)
 		c.options = []kgo.Opt{
 			kgo.SeedBrokers(s.Brokers...), kgo.Dialer(s.Dialer(c.watch(lease), encryption)), kgo.ClientID(b.ID()),
 			kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics(), kgo.MaxVersions(versions),
