@@ -186,6 +186,5 @@ func (o *owner) blocksBridge(r *connector.Record) bool {
 	if last := o.health.last; !o.plan.Traits.Commits || last == nil || !before(r.Place, last.Place) {
 		return false
 	}
-	_, full := o.window.unread()
-	return full || o.bridges.backlog(o.state()) > o.plan.Limit.Bytes()/2
+	return o.window.stalled() || o.bridges.backlog(o.state()) > o.plan.Limit.Bytes()/2
 }

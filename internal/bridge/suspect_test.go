@@ -33,3 +33,28 @@ func TestMessageThatHasNotLeftIsNotBlamed(t *testing.T) {
 		}
 	}
 }
+
+// Kafka reports a topic as missing while it creates the topic.
+func TestFullWindowBlocksOnlyIfItsRecordsWait(t *testing.T) {
+	spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "a" }], kafka.brokers = ["localhost"] }]`}
+	for target, blocks := range map[string]bool{"missing": true, "there": false} {
+		b, state, now := &Bridges{cfg: Config{Log: zap.NewNop()}}, &replica.Bridge{BridgeSpec: spec}, time.Now()
+		b.view.Store(&replica.Bridges{})
+		o := b.newRunner(state).newOwner(state, now)
+		records, payload := []*connector.Record{{Target: "missing"}, {Target: "there"}}, make([]byte, 1<<20)
+		for range windowBytes / len(payload) {
+			records = append(records, &connector.Record{Target: target, Message: connector.Message{Payload: payload}})
+		}
+		for i, r := range records {
+			r.Place.Index = uint64(i + 1)
+		}
+		o.window.add(records, uint64(len(records)+1))
+		o.window.take(now, 2)
+		o.window.complete(now, []error{io.EOF, nil})
+		o.health.delivered("there", records[1])
+		o.window.take(now.Add(time.Hour), 2)
+		if got := o.blocksBridge(records[0]); got != blocks {
+			t.Errorf("behind it are records for the topic %s; it blocks the bridge: %t", target, got)
+		}
+	}
+}

@@ -73,6 +73,13 @@ func (w *window) unread() (from uint64, full bool) {
 	return w.next, w.bytes >= windowBytes
 }
 
+// stalled reports whether the window is full of records that wait in lanes. While a bridge catches up, it is full of fresh records.
+func (w *window) stalled() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.bytes >= windowBytes && w.fresh.Len() == 0
+}
+
 // add appends the records that were read from the indexes before next.
 func (w *window) add(records []*connector.Record, next uint64) {
 	w.mu.Lock()
