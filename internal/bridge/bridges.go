@@ -1,7 +1,7 @@
 // Package bridge runs the cluster's bridges on one node (docs/bridges.md).
 //
 // The replicated state says which bridges there are, which node owns each, and its position in the stream. Every node has a runner for
-// every bridge, which claims it when it has no owner (runner.go) and enforces its backlog limit (limit.go). An owner exists for one term,
+// every bridge, which claims an unowned bridge (runner.go) and enforces the backlog limit (limit.go). An owner exists for one term,
 // from the claim until the node gives the bridge up. It keeps its lease and its connection (owner.go), and moves messages:
 //
 //	out: history → read.go → window.go → send.go → connector
@@ -159,7 +159,7 @@ func (b *Bridges) state(name string) *replica.Bridge {
 	return &replica.Bridge{}
 }
 
-// order orders one command, which does not wait behind the messages of clients or bridges.
+// order submits one command and waits until it is applied. It does not wait behind the messages of clients or bridges.
 func (b *Bridges) order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
 	outcomes, err := b.cfg.Stream.Order(ctx, fair.Key{}, cmd)
 	if err != nil {
@@ -174,7 +174,7 @@ func (b *Bridges) ready() bool {
 }
 
 const (
-	// tick is how often a bridge's state is polled, and how often a busy owner orders its position.
+	// tick is how often a bridge's state is polled, and how often a busy owner stores its position.
 	tick = 50 * time.Millisecond
 	// grace is how long a stopping owner waits for batches in flight.
 	grace = 2 * time.Second

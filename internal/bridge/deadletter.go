@@ -33,7 +33,7 @@ var errDeadLettersFull = errors.New("no room for more refused messages; `foxmq b
 type deadLetterUsage struct {
 	mu           sync.Mutex
 	count, bytes int
-	latest       string // the topic and the reason of the newest
+	latest       string // the topic and the reason of the newest dead letter
 }
 
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
@@ -84,7 +84,7 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 		r := batch[at]
 		l := deadLetter{Message: toReplica(&r.Message), Client: r.ClientID, Reason: outcomes[at].Error()}
 		l.Message.Topic, l.Time, l.User, l.Event, l.Ending = cmp.Or(r.Event, r.Topic), r.Time.UTC(), r.Username, r.Event, r.Reason
-		l.Node, _ = strconv.Atoi(r.Node) // the bridge has written it
+		l.Node, _ = strconv.Atoi(r.Node) // always a number: appendRecords has formatted it
 		var cmd *replica.Import
 		if cmd, err = o.retain(r.Place.String(), &l); err != nil {
 			break
@@ -100,14 +100,14 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 	return err
 }
 
-// refuse returns the command that makes a dead letter of an incoming message. The message after the bridge's mapping is to.
+// refuse returns the command that makes a dead letter of an incoming message. The argument to is the message after mapping.
 func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) (*replica.Import, error) {
 	l := deadLetter{Client: in.client, Reason: fmt.Sprintf("%v, received from %.100q", cause, m.Name)}
 	if m.From >= 0 {
 		l.From, l.Topic, l.Name, l.Key = in.plan.In[m.From].From, []byte(m.Topic), []byte(m.Name), []byte(m.Key)
 	}
 	l.Message, to.Topic = to, "-"
-	if l.Cut = in.cfg.Stream.Check(&to) != nil; l.Cut { // more than the topic is invalid
+	if l.Cut = in.cfg.Stream.Check(&to) != nil; l.Cut { // the message is invalid even with a valid topic
 		l.Message = replica.Message{Topic: l.Message.Topic, Payload: to.Payload[:min(len(to.Payload), maxInvalid)]}
 	}
 	l.Message.Topic = printable(l.Message.Topic)
@@ -172,7 +172,7 @@ func (b *Bridges) Refusals(name, cursor string, limit int) (Refusals, error) {
 	return page, err
 }
 
-// incomingID begins the ID of a dead letter that was received. One that was to be sent has its connector.RecordID as its ID.
+// incomingID begins the ID of a dead letter that was received. An outgoing dead letter has its connector.RecordID as its ID.
 const incomingID = "in-"
 
 // The user properties that precede a dead letter's own, in this order. replica.RefusedFrom comes before clientProperty.

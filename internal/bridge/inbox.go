@@ -72,7 +72,7 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	return in.order(ctx, commands)
 }
 
-// order orders imports. A dead letter or a synchronized retained message is dropped if the store of retained messages is full.
+// order submits imports and waits for them. If the retained store is full, it drops dead letters and synchronized retained messages.
 func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
@@ -114,7 +114,7 @@ func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
 	return refuses
 }
 
-// Offsets implements connector.Inbox. It first orders a tick, to wait for the imports that an earlier connection has left in the pool.
+// Offsets implements connector.Inbox. It first orders a Tick command, to wait for imports that an earlier connection has submitted.
 func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, error) {
 	if _, err := in.cfg.Stream.Order(ctx, in.submitter(), &replica.Tick{}); err != nil {
 		return nil, err
@@ -163,10 +163,10 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	return cmd
 }
 
-// submitter returns the key under which imports share the stream fairly with clients. Its number counts down, and theirs count up.
+// submitter returns the key under which imports share the stream fairly with clients. It counts down to avoid the clients' numbers.
 func (o *owner) submitter() fair.Key { return fair.Key{Client: math.MaxUint64 - o.term} }
 
-// publish orders imports, and fails if one is not applied.
+// publish submits imports to the stream, and fails if one is not applied.
 func (o *owner) publish(ctx context.Context, imports []replica.Command) error {
 	outcomes, err := o.cfg.Stream.Order(ctx, o.submitter(), imports...)
 	for _, outcome := range outcomes {

@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Admit decides about a client's message before it is ordered. If it is not to be ordered, the code is the client's answer.
+// Admit reports whether a client's message may be ordered. If not, code is the reason code to send to the client.
 func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
 	if len(*b.runners.Load()) == 0 {
 		return mqtt.Success, true

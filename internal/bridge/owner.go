@@ -20,8 +20,8 @@ import (
 const (
 	defaultLease = 5 * time.Second // used if there is no node timeout
 	retryJitter  = 0.25
-	maxLate      = 2    // renewals in a row; one is normal after a time without a quorum
-	idleStride   = 1024 // after this many indexes without a record, the position is ordered anyway
+	maxLate      = 2    // late renewals in a row that end the term; one is normal after a time without a quorum
+	idleStride   = 1024 // after this many indexes without a record, the position is stored anyway
 )
 
 var (
@@ -68,7 +68,7 @@ func (o *owner) leased() bool {
 	return time.Since(at) < o.lease && time.Since(at.Round(0)) < o.lease && o.state().Term == o.term
 }
 
-// run works until the term is over or ctx ends, and then yields the bridge. It returns why the term ended, unless ctx did.
+// run works until the term is over or ctx ends, and then yields the bridge. Unless ctx has ended, it returns why the term is over.
 func (o *owner) run(ctx, alive context.Context) error {
 	group, working := errgroup.WithContext(ctx)
 	group.Go(func() error { return o.renew(working) })
@@ -86,8 +86,8 @@ func (o *owner) run(ctx, alive context.Context) error {
 	return err
 }
 
-// renew orders the bridge's position when records have been finished or the lease is due. A moved position alone is no reason, since each
-// Advance command takes an index itself. A node that lags by more than the lease could never send, so it gives the bridge up.
+// renew stores the bridge's position when records have been finished or the lease needs renewing. It does not store every move, since each
+// Advance command moves the position again. A node that lags by more than the lease could never send, so it gives the bridge up.
 func (o *owner) renew(ctx context.Context) error {
 	var reported uint64
 	late := 0 // renewals in a row that came after their own lease had ended
@@ -114,7 +114,7 @@ func (o *owner) renew(ctx context.Context) error {
 	return nil
 }
 
-// farApart reports whether the position must be ordered although no record was finished. Otherwise unrelated traffic would count as
+// farApart reports whether the position must be stored although no record was finished. Otherwise unrelated traffic would count as
 // backlog, and bring an idle bridge to its limit.
 func (o *owner) farApart(ordered, reached uint64) bool {
 	return reached-ordered > idleStride || o.cfg.History.Bytes(ordered)-o.cfg.History.Bytes(reached) > o.plan.Limit.Bytes()/16
@@ -163,7 +163,7 @@ func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error 
 	return context.Cause(ctx)
 }
 
-// report records why the bridge is failing, or with nil that it works.
+// report records why the bridge is failing; nil means that it works.
 func (o *owner) report(err error) {
 	switch {
 	case !o.problem.set(err):

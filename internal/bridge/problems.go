@@ -27,7 +27,7 @@ func (p *problem) get() string {
 	return text
 }
 
-// set records the error, or with nil its end. It reports whether the problem has just begun or ended.
+// set records the error; nil clears it. It reports whether the problem has just begun or ended.
 func (p *problem) set(err error) (changed bool) {
 	text := ""
 	if err != nil {
@@ -53,7 +53,7 @@ type partialProblems struct {
 	causes map[string]string // by subject
 }
 
-// set records the error of a subject, or with nil its end. It reports whether the problem has just begun or ended.
+// set records the error of a subject; nil clears it. It reports whether the problem has just begun or ended.
 func (p *partialProblems) set(subject string, cause error) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -107,7 +107,7 @@ func (o *owner) ReportLoss(subject string, count uint64) {
 }
 
 // Redact cuts a problem or a reason off where a quotation begins, for callers who may not see payloads: the remote system may quote a
-// message in its answer. Redis introduces the quotation with fixed words.
+// message in its answer. Redis begins its quotation with "with args beginning with".
 func Discreet(text string) string {
 	for _, quotation := range []string{`"`, "with args beginning with"} {
 		if before, _, found := strings.Cut(text, quotation); found {

@@ -93,7 +93,7 @@ var clientEvents = map[leaf.Kind]struct{ name, reason string }{
 	leaf.Dismissed:  {connector.Disconnected, "kicked"},
 }
 
-// wants reports whether the bridge sends an item, and by which rule if it is a message.
+// wants reports whether the bridge sends an item, and for a message also returns the matching rule.
 func (o *owner) wants(item *leaf.Item) (*spec.Out, bool) {
 	if item.Kind != leaf.Message {
 		return nil, slices.Contains(o.plan.Events, clientEvents[item.Kind].name)
@@ -105,7 +105,7 @@ func (o *owner) wants(item *leaf.Item) (*spec.Out, bool) {
 	return rule, rule != nil && !refusedTwice(item)
 }
 
-// refusedTwice reports whether a message is the dead letter of a dead letter. Two bridges could refuse each other's forever.
+// refusedTwice reports whether a message is the dead letter of a dead letter. Two bridges could otherwise pass them on forever.
 func refusedTwice(item *leaf.Item) bool {
 	if !strings.HasPrefix(item.Topic, replica.RefusedPrefix) {
 		return false

@@ -32,8 +32,8 @@ type Resent struct {
 	Reason string `json:"reason,omitzero" jsonschema:"why the first of those is"`
 }
 
-// Resend sends a dead letter again, or with the ID "+" all of a bridge's, in the order in which they were refused. Incoming ones are
-// published on the topic to; if that is empty, the bridge's present rules choose the topic.
+// Resend sends a dead letter again. The ID "+" selects all dead letters of the bridge, oldest first. Incoming ones are published on the
+// topic in the argument to; if that is empty, the bridge's present rules choose the topic.
 func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent, err error) {
 	var found []replica.Retained
 	var current uint64

@@ -64,7 +64,7 @@ func (in *inbox) setCondition(cmd *replica.Import, m *connector.Incoming, return
 	case in.began == 0:
 		cmd.IfAbsent = true
 		return !returns
-	case returns: // our value has replaced the remote one there, while the remote value may have replaced ours here
+	case returns: // the brokers may have swapped values: the remote one has ours, and we may have its older one
 		cmd.Refresh, cmd.Since = replica.OwnOnly, math.MaxUint64
 	case out != nil && out.RetainOf(true) && out.Map(spec.Fields{Topic: cmd.Message.Topic}) == m.Topic:
 		cmd.Refresh, cmd.Since = replica.TwoWay, min(in.inStepAt, in.position)

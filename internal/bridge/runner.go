@@ -43,7 +43,7 @@ func (b *Bridges) newRunner(s *replica.Bridge) *runner {
 
 func (r *runner) state() *replica.Bridge { return r.bridges.state(r.spec.Name) }
 
-// steer orders an action on the bridge, and reports whether it has taken effect.
+// steer submits a command about this bridge, and reports whether it has taken effect.
 func (r *runner) steer(ctx context.Context, cmd replica.SteerBridge) bool {
 	cmd.Name = r.spec.Name
 	outcome, _ := r.bridges.order(ctx, &cmd) // fails only when ctx ends
@@ -87,7 +87,7 @@ func (r *runner) checkFit() error {
 
 var errNoStream = errors.New("it lacks the stream from the bridge's place on")
 
-// reportFit records why this node cannot run the bridge, or with nil that it can.
+// reportFit records why this node cannot run the bridge; nil means that it can.
 func (r *runner) reportFit(err error) {
 	switch {
 	case !r.unfit.set(err):
@@ -120,5 +120,5 @@ func (r *runner) claim(ctx, alive context.Context) {
 	err := o.run(ctx, alive)
 	r.owner.Store(nil)
 	r.log.Info("this node no longer runs the bridge", zap.Error(err))
-	pace.Sleep(ctx, time.Second) // another node may do better
+	pace.Sleep(ctx, time.Second) // let another node claim the bridge first
 }

@@ -17,7 +17,7 @@ import (
 // stableAfter is how long a connection must last before the bridge counts as working. Sending may succeed while receiving fails.
 const stableAfter = time.Second
 
-// send sends batches until the connection fails, the bridge is paused or ctx ends. A batch may take until finishing ends.
+// send sends batches until the connection fails, the bridge is paused or ctx ends. The context finishing bounds each batch.
 func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error {
 	o.resume(conn.Committed())
 	o.committed, o.health.healthy = o.loadTargetPositions(conn), false
@@ -58,8 +58,8 @@ func (o *owner) delayIfAsked(err error) {
 	}
 }
 
-// resume skips what the remote system has committed, if that record is in this node's stream. It may not be: indexes are reused after a
-// restore, or after all machines have lost power.
+// resume skips what the remote system has committed, if that record is in this node's stream. The index alone does not prove that: indexes
+// are reused after a restore, or after all machines have lost power.
 func (o *owner) resume(committed connector.Place) {
 	if e, err := o.cfg.History.Entry(committed.Index); err == nil && e.Event == committed.Event {
 		committed.Number++
@@ -120,7 +120,7 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 }
 
 // sendable returns the records to send, with their remaining expiry interval, and where each is in the batch. Brokers and workers get no
-// expired messages [MQTT-3.3.2-5]. Other remote systems keep a log of what was published, and get all.
+// expired messages [MQTT-3.3.2-5]. Other remote systems are logs, and also get expired messages.
 func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, inBatch []int) {
 	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {

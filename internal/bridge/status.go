@@ -12,11 +12,11 @@ import (
 // Status is what one node knows about a bridge. The counters begin with the node's start or the bridge's last change.
 type Status struct {
 	Name      string `json:"name"`
-	Owned     bool   `json:"owned"` // by any node
+	Owned     bool   `json:"owned"` // some node owns the bridge
 	Paused    bool   `json:"paused"`
 	Place     uint64 `json:"place"`
 	Lost      uint64 `json:"skipped_indexes"`
-	LostFirst uint64 `json:"skipped_first"` // of the latest loss
+	LostFirst uint64 `json:"skipped_first"` // the first index of the latest skipped range
 	LostLast  uint64 `json:"skipped_last"`
 
 	Available uint64 `json:"available"` // the first index at or after the position that this node has
@@ -24,7 +24,7 @@ type Status struct {
 	Limit     int64  `json:"limit_bytes"`
 	Refusing  bool   `json:"refusing"`
 	Unfit     bool   `json:"unfit"`
-	Problem   string `json:"problem,omitempty"` // why it is unfit or failing
+	Problem   string `json:"problem,omitempty"` // why the node is unfit or the bridge is failing
 
 	Sent     uint64 `json:"sent"`
 	Received uint64 `json:"received"`
@@ -32,7 +32,7 @@ type Status struct {
 	Refused  uint64 `json:"refused"`
 	Expired  uint64 `json:"expired"`
 
-	// Only the owner knows the rest.
+	// Only the owner sets the following fields.
 	Running     bool    `json:"running"`
 	Failing     bool    `json:"failing"`
 	Oldest      uint64  `json:"oldest"` // the index of the first record that waits; 0: none does

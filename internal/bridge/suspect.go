@@ -41,9 +41,9 @@ type remoteHealth struct {
 	needsProbe  bool              // a suspect waits for a probe
 	largest     int               // the size of the largest delivered record
 	keys        map[uint64]bool   // hashes of the keys of delivered records
-	lastFailure time.Time         // of the connection
+	lastFailure time.Time         // when the connection last failed
 	unstable    bool              // two failures came within recentPeriod, so keys with delivered records go first
-	suspectTime time.Duration     // time that a suspect has taken; the other keys get the same
+	suspectTime time.Duration     // the time spent on a suspect; the other keys then get as much time
 	othersUntil time.Time         // until then the other keys go before suspects
 }
 

@@ -233,7 +233,7 @@ func (w *window) oldest() (first *connector.Record) {
 	return first
 }
 
-// progress returns the first index that is not finished, and how many records have been.
+// progress returns the first index that is not finished, and the number of finished records.
 func (w *window) progress() (position, finished uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -279,7 +279,7 @@ func (t *recordCounter) add(index uint64) {
 	b.last, b.count, t.total = index, b.count+1, t.total+1
 }
 
-// remove takes the first record out, if it was counted.
+// remove subtracts the oldest record, which has this index, if it was counted.
 func (t *recordCounter) remove(index uint64) {
 	if t.trim(index); t.buckets.Len() > 0 && t.buckets.First().first <= index {
 		t.buckets.First().count--
@@ -301,7 +301,7 @@ func (w *window) uncounted() (from uint64, behind bool) {
 	return max(w.next, w.beyond.next), w.bytes >= windowBytes/2
 }
 
-// countBeyond counts records that do not fit into the window. The indexes are those of all records before next.
+// countBeyond counts records that do not fit into the window. The indexes are those of the records found before next.
 func (w *window) countBeyond(indexes []uint64, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

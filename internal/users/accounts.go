@@ -32,7 +32,7 @@ type accountsFile struct {
 type accounts struct {
 	allowAnonymous bool
 	silentErrors   bool
-	hashes         map[string]*passwords.Hash // by normalized name, as in all fields
+	hashes         map[string]*passwords.Hash // by name; the names in all fields are normalized
 	limits         map[string]Limits          // of users with limits
 	names          []string                   // keys of hashes, sorted
 	slow           []*passwords.Hash          // the hashes that are not of generated secrets
@@ -62,7 +62,7 @@ func parseAccounts(path string, data []byte) (*accounts, error) {
 	return a, nil
 }
 
-// add adds a user. For an error it returns the key within the user's record.
+// add adds a user. With an error it returns the TOML key that is wrong.
 func (a *accounts) add(spelled, hash string, limit limitKeys) (key string, err error) {
 	name := Normal(spelled)
 	if err := CheckName(name); err != nil {
@@ -127,7 +127,7 @@ type limitKeys struct {
 	PublishBytes   int64 `toml:"publish-bytes"`
 }
 
-// limits validates the limits. For an error it returns the key.
+// limits validates the limits. With an error it returns the TOML key that is wrong.
 func (k limitKeys) limits() (limits Limits, key string, err error) {
 	for _, l := range []struct {
 		key   string

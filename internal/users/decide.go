@@ -62,15 +62,15 @@ func (l Live) MayAskReceipt(user, client, request string, qos byte) bool {
 type Question struct {
 	User, Client string // an anonymous client's user is ""
 	Subscribe    bool   // false: publish
-	Topic        string // or a filter, to subscribe
+	Topic        string // a topic name, or a filter if Subscribe is set
 	QoS          byte
 	Retain       bool
 
 	Empty    bool // the message has no payload
 	Program  bool // the client belongs to a program that embeds the node
 	NewQueue bool // the queue does not exist, so that the subscription would create it
-	// Plain means that $to/, $queue/ and $SYS/receipts/ have no special meaning. That holds for the first two below machine level 6, and
-	// for the last in a SUBSCRIBE with several filters.
+	// Plain means that $to/, $queue/ and $SYS/receipts/ have no special meaning. It is set for $to/ and $queue/ below machine level 6, and
+	// for $SYS/receipts/ in a SUBSCRIBE with several filters.
 	Plain bool
 }
 
@@ -132,7 +132,7 @@ func (q *Question) Decide(r Rights) Verdict {
 }
 
 func (q *Question) decidePublish(r Rights) Verdict {
-	clears := q.Retain && q.Empty // always possible, since the message may have been retained before the prefix became special
+	clears := q.Retain && q.Empty // clearing must work: the message may have been retained before the prefix became special
 	switch name := q.Topic; {
 	case !strings.HasPrefix(name, "$"): // most topics
 	case topic.IsSystem(name) && name != topic.BridgeState(q.Client):
@@ -153,7 +153,7 @@ func (q *Question) decidePublish(r Rights) Verdict {
 func (q *Question) decideJoin(r Rights) Verdict {
 	name, filter, _ := topic.ParseQueue(q.Topic)
 	known := filter != ""
-	if !known { // see Store.CanExplain
+	if !known { // the queue's filter is unknown, so assume the widest
 		filter = "#"
 	}
 	switch join, create := r.MayJoin(q.User, q.Client, name, filter, q.QoS); {

@@ -183,8 +183,8 @@ func SetHash(path, name, text string) error {
 	return rewrite(path, name, change, func(a *accounts) { old, a.hashes[name] = a.hashes[name], h })
 }
 
-// rewrite applies change to the lines of a user's record. It writes the file only if parsing the result gives the old accounts with nothing
-// but effect applied.
+// rewrite applies change to the lines of a user's record. As a check, it applies effect to the parsed accounts, and writes the file only if
+// the changed text parses to the same accounts.
 func rewrite(path, name string, change func(*document, lines), effect func(*accounts)) error {
 	data, mode, err := readForEdit(path)
 	if err != nil {

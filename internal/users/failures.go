@@ -17,8 +17,8 @@ const (
 	maxDelay     = 4 * time.Second
 )
 
-// How many logins of one address may wait, including delayed answers: if the address is being slowed, and otherwise. The second is large
-// because a whole fleet may share an address.
+// Limits on the waiting logins of one address, including delayed answers. The first applies while the address is being slowed. The second
+// applies otherwise, and is large because a whole fleet may share an address.
 const (
 	maxWaitingSlowed     = 64
 	maxWaitingPerAddress = maxQueued
@@ -68,7 +68,7 @@ func (f *failures) allowance(from netip.Addr) int {
 	return maxWaitingPerAddress
 }
 
-// slow records a failure, and delays the answer if necessary, at most until ctx ends. It reports whether it did.
+// slow records a failure, and delays the answer if necessary, at most until ctx ends. It reports whether there was a delay.
 func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
 	delay := f.record(from)
 	if delay == 0 {

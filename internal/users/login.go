@@ -70,8 +70,8 @@ func (l *Login) Leave() {
 	}
 }
 
-// decoy returns another user's slow hash, always the same for a name. Checking against it hides from timing whether users.toml, another
-// source or none has the name. It returns nil if there is no slow hash, since all answers are quick then.
+// decoy returns another user's slow hash, always the same for a name. Checking against it takes as long as a real check, so timing does not
+// reveal which users exist. It returns nil if there is no slow hash, since all answers are quick then.
 func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
 	n := maphash.String(l.seed, user)
 	if h := l.foreign.Load(); len(a.slow) == 0 || h != nil && n%2 == 0 {
@@ -80,7 +80,7 @@ func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
 	return a.slow[n/2%uint64(len(a.slow))]
 }
 
-// verify checks a password against a hash. For an unknown user, h is another user's or nil.
+// verify checks a password against a hash. For an unknown user, h is another user's hash or nil.
 //
 // A correct secret and a remembered login succeed at once. Every failure takes the same steps, whether the user has a secret, has a
 // password or does not exist: one quick check, and one slow check after waiting in the queue.
@@ -141,8 +141,8 @@ type checkKey struct {
 	from   netip.Addr
 }
 
-// checkOnce checks a password once for all simultaneous logins with it from the same address. If the one that waits for
-// the check is cancelled, another one takes over.
+// checkOnce runs one check for all simultaneous logins with the same credentials and address. If the login that runs the check is
+// cancelled, another one takes over.
 func (l *authenticator) checkOnce(
 	ctx context.Context, from netip.Addr, p loginDigest, h *passwords.Hash, password []byte,
 ) (right bool, err error) {

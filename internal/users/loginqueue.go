@@ -15,7 +15,7 @@ const maxQueued = 8192
 // delay another address by only one check. A login needs a permit to run its check.
 type loginQueue struct {
 	mu     sync.Mutex
-	free   int                  // free permits; below 0 until withdrawn spare ones have been returned; guarded by mu
+	free   int                  // free permits; negative while withdrawn spare permits are still in use; guarded by mu
 	spare  int                  // permits that were added for spare processors; guarded by mu
 	queued int                  // logins that wait or have a permit; guarded by mu
 	lines  map[netip.Addr]*line // of the addresses of those logins; guarded by mu
@@ -77,7 +77,7 @@ func (r *loginQueue) enqueue(from netip.Addr, limit int) (ticket, error) {
 	return t, nil
 }
 
-// makeRoom removes the last login of the longest line, if that is longer than this one.
+// makeRoom removes the last login of the longest line, if that line is longer than the given one.
 func (r *loginQueue) makeRoom(than *line) bool {
 	var longest *line
 	var from netip.Addr
@@ -172,8 +172,8 @@ func (r *loginQueue) waiting() (n int) {
 	return n
 }
 
-// Each correct password adds one credit, and each wrong one takes several away. Spare processors are used from spareCredit on. So guessing
-// never gets them, but a fleet with a few misconfigured devices does.
+// Each correct password adds one credit, and each wrong one takes several away. Spare processors are used once the credit reaches
+// spareCredit. So password guessing never gets them, but a fleet with a few misconfigured devices does.
 const (
 	spareCredit  = 8
 	maxCredit    = 16

@@ -109,7 +109,7 @@ func (n names) covers(outer, inner string) bool {
 		case !inside:
 			return false
 		case i.level == "#":
-			// inner also matches the parent level, which outer does not, except that the first level has no parent: +/#
+			// Here inner also matches the parent level, and outer does not. The exception is the first level, which has no parent: +/#
 			// matches the same as #.
 			return i.depth == 0 && o.level == "+" && o.rest == "#"
 		case o.level == "+":

@@ -15,9 +15,9 @@ func (r *Rules) MayJoin(user, client, queue, filter string, qos byte) (join, cre
 	return c.allow, create
 }
 
-// joining returns the check that decides. A rule that denies the queue applies wherever it is in the list. One that allows the queue
-// replaces the right to read its topics, unless an earlier rule denies some of them. It does not let the client create the queue with a
-// filter of its own choice, which would be a way to read everything.
+// joining returns the check that decides. A rule that denies the queue applies wherever it is in the list. A rule that allows the queue
+// makes the right to read its topics unnecessary, unless an earlier rule denies some of them. Such a rule does not let the client create
+// the queue with a filter of its own choice, which would be a way to read everything.
 func (r *Rules) joining(who names, queue, filter string, in cases) (decides *check, create bool) {
 	at, part := r.queueRule(who, queue, in, func(c *check, who names, part string) bool {
 		switch {
@@ -60,7 +60,7 @@ func (r *Rules) MayTake(user, client, queue, topic string) bool {
 	return false
 }
 
-// before returns the subscribe rules that precede r.subscribe[at], which allows and becomes their default.
+// before returns the subscribe rules that precede the allowing rule r.subscribe[at], with that rule as their default.
 func (r *Rules) before(at int) *Rules {
 	return &Rules{subscribe: r.subscribe[:at], otherwise: r.subscribe[at]}
 }

@@ -19,7 +19,7 @@ type Rule struct {
 
 	QoS        [3]bool `json:"qos,omitzero"`        // it applies only at these QoS; if none is set, at every QoS
 	Retained   bool    `json:"retained,omitzero"`   // only for publishes with RETAIN
-	Unretained bool    `json:"unretained,omitzero"` // only for those without; neither: for all
+	Unretained bool    `json:"unretained,omitzero"` // only for publishes without RETAIN; if neither is set, for all
 }
 
 // QoSList converts a list of QoS values to Rule.QoS.
@@ -49,7 +49,7 @@ type check struct {
 	allow  bool
 	exact  bool  // only a subscription to this very filter matches
 	plain  bool  // the filter has no placeholders, whatever it looks like
-	cases  cases // in which it applies
+	cases  cases // the combinations of QoS and RETAIN to which it applies
 	origin int   // the rule's number in a list, or its line in a file
 }
 
@@ -58,7 +58,7 @@ type cases byte
 
 const (
 	allCases   cases = 0b111111
-	unretained cases = 0b000111 // and all subscriptions
+	unretained cases = 0b000111 // also used for subscriptions
 	retained   cases = 0b111000
 )
 
@@ -69,7 +69,7 @@ func caseOf(qos byte, retain bool) cases {
 	return 1 << qos
 }
 
-// NewRules validates the rules. If no rule matches, open decides. A superuser has open set, and AddressAll as the only rule.
+// NewRules validates the rules. If open is set, what no rule matches is allowed. A superuser has open set, and AddressAll as the only rule.
 func NewRules(list []Rule, open bool) (*Rules, error) {
 	r := &Rules{otherwise: check{allow: open}}
 	for i := range list {
@@ -127,7 +127,7 @@ func (r *Rule) cases() cases {
 var verbatim = names{user: "%u", client: "%c"}
 
 // resolve returns the filter and the names to match it with, and whether the check applies to the client. If the client's names do not fit
-// (see names.fit), a check that allows does not apply, and one that denies gets them filled in anyway. So no name evades a denial.
+// (see names.fit), an allowing check does not apply, and a denying check uses the names anyway. So no name evades a denial.
 func (c *check) resolve(who names) (string, names, bool) {
 	switch {
 	case c.plain:

@@ -34,7 +34,7 @@ type Config struct {
 
 // Store has the users and their permissions. Run reloads them.
 type Store struct {
-	Live // by permissions.toml
+	Live // implements Rights by permissions.toml
 
 	log         *zap.Logger
 	certified   bool
@@ -112,7 +112,7 @@ func (s *Store) Authenticate(ctx context.Context, from netip.Addr, user string, 
 }
 
 // Verify checks a password against a hash from outside users.toml, with the same queue and errors as Authenticate. If the user has no hash,
-// known is false, and h is another user's or nil. For a user whom no source knows, call Authenticate instead.
+// known is false, and h is another user's hash or nil. For a user whom no source knows, call Authenticate instead.
 func (s *Store) Verify(
 	ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) error {
@@ -138,7 +138,7 @@ type Stats struct {
 	Waiting  int64  // logins waiting now
 	Failed   uint64 // logins with a wrong user or password
 	Slowed   uint64 // of those, delayed because of many failures from the address
-	Refused  uint64 // without a check, because too many were waiting or it took too long
+	Refused  uint64 // logins refused without a check, because too many were waiting or the wait was too long
 }
 
 // Stats returns the counters, which are not read atomically.

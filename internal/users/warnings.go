@@ -36,7 +36,7 @@ const maxCompared = 100
 
 // shadowed returns the lines of the first maxNamed entries that have no effect, because earlier entries of the user cover them.
 func (p *permissions) shadowed() (lines []int) {
-	effect := map[int]bool{} // by line: whether the entry has one
+	effect := map[int]bool{} // by line: whether the entry has an effect
 	for _, rules := range p.users {
 		for _, list := range [][]check{rules.publish, rules.subscribe} {
 			for i := range list {

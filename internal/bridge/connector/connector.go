@@ -26,9 +26,9 @@ type Bridge struct {
 	// Rules is a text that changes whenever the bridge would send some message to another target.
 	Rules string
 
-	// Check does not need these.
+	// Settings.Check does not use the following fields.
 	Cluster string // in hexadecimal; the same on all nodes, and never changes
-	Dir     string // has this node's secrets and certificates
+	Dir     string // the directory with this node's secrets and certificates
 	Note    Note
 	// OnProblem and OnLoss may be nil. Connectors call them through ReportProblem and ReportLoss.
 	Troubles func(subject string, cause error)
@@ -67,9 +67,9 @@ type Traits struct {
 	Commits bool
 	// EndsLoops says that a message which the bridge has sent does not come back through it.
 	EndsLoops bool
-	// Unmarked is the server's address if messages to it cannot carry the ViaMark. Two bridges to it could form a loop.
+	// Unmarked is the server's address if messages cannot carry the ViaMark. Two bridges to such a server could form a loop.
 	Unmarked string
-	// Exclusive is a setting with its value that no other bridge may have, since the two would disconnect each other.
+	// Exclusive is a key and value, such as a client ID, that no other bridge may use: the two would disconnect each other.
 	Exclusive string
 	// Events says that the connector can send client events.
 	Events bool
@@ -95,7 +95,7 @@ type Conn interface {
 	// Send writes records, those of one key in their order. It returns an outcome for each, even with an error: nil if the
 	// remote system has the record, a *Refusal, ErrUnsent, or the reason to try it again later.
 	//
-	// A connector that commits stores the position through with the records. If it refuses one record, all others are ErrUnsent, so that
+	// With Traits.Commits, the argument through is stored with the records. If one record is refused, all others are ErrUnsent, so that
 	// the bridge can store the dead letter before the position moves past it. After an error, the next connection's Committed tells what
 	// was written.
 	Send(ctx context.Context, records []Record, through Place) (outcomes []error, err error)
@@ -108,7 +108,7 @@ type Conn interface {
 // Inbox is where received messages go.
 type Inbox interface {
 	// Take returns nil once the messages have been ordered in this order, or dropped for good. Only then are they
-	// acknowledged. Their topics and sizes have not been checked.
+	// acknowledged. Take itself checks their topics and sizes.
 	Take(ctx context.Context, messages []Incoming) error
 	// Offsets returns the highest offset that has been ordered for each source. The caller owns the map.
 	Offsets(ctx context.Context) (map[string]Offset, error)
@@ -125,7 +125,7 @@ var (
 // ErrUnsent for the records that it has not begun.
 type Wait struct {
 	Cause error
-	For   time.Duration // the connector bounds it
+	For   time.Duration // the length of the pause; the connector sets an upper limit
 }
 
 // Error implements error.
@@ -158,18 +158,18 @@ func Unsent(n int) []error {
 	return outcomes
 }
 
-// PartialCommitter is a Conn that commits, and whose Send may commit the records of some targets while those of another wait. While an
+// PartialCommitter is a Conn with Traits.Commits whose Send may commit the records of some targets while those of another wait. While an
 // earlier record waits, Send's argument through is zero, and the connector stores a position for each target that it writes to.
 type Passer interface {
 	// TargetPositions returns those positions as of when the connection was made, if they were stored under the same Bridge.Rules.
 	Ahead() map[string]Place
 }
 
-// RulesHash is stored with a target's position. That position is void under other rules, which may give the target an earlier record.
+// RulesHash is stored with a target's position. Other rules may send an earlier record to that target, so they invalidate the position.
 func (b Bridge) RulesHash() string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(b.Rules))) }
 
 // ErrDenied is wrapped by the outcome of a record that the remote system has denied, when it is unclear whether it denies only this record
-// or all. The key is retried with up to MaxDenied records, since the answers to the following ones can decide that.
+// or all. The key is retried with up to MaxDenied records, since the answers to the later records show which case it is.
 var ErrDenied = errors.New("denied")
 
 // MaxDenied is how many records of a key may be denied in a row before the rest is held back.

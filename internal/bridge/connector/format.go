@@ -158,7 +158,7 @@ func percentEncode(s string) string {
 		_, size := utf8.DecodeRuneInString(s)
 		if s[0] != '%' && isText(s[:size]) {
 			encoded, s = append(encoded, s[:size]...), s[size:]
-		} else { // the other bytes of the character are then invalid, and follow
+		} else { // the character's remaining bytes are invalid alone, so the next iterations encode them
 			encoded, s = fmt.Appendf(encoded, "%%%02X", s[0]), s[1:]
 		}
 	}

@@ -19,13 +19,13 @@ const (
 const OriginMark = "foxmq-origin"
 
 // FetchedMark is the user property that lists the clusters from and into which a bridge has imported a message. It becomes part of the
-// ViaMark when the message is sent on. Unlike the ViaMark, it does not get a client's reply dropped if the client copies it there.
+// ViaMark when the message is sent on. A client may copy it into a reply; a copied ViaMark would get the reply dropped.
 const FetchedMark = "foxmq-fetched"
 
 // ClusterProperty is the user property of a CONNACK in which a cluster tells its ID to the bridge of another cluster.
 const ClusterProperty = "foxmq-cluster"
 
-// MaxRoute is the most clusters that a message may pass. Dropping older ones from its marks instead could let it loop.
+// MaxRoute is the most clusters that a message may pass. Removing older clusters from the marks instead could let the message loop.
 const MaxRoute = 240
 
 // maxClusterName bounds a name in a mark, which a publisher may have written itself. Longer names are ignored.
@@ -107,7 +107,7 @@ func (m *Message) Forwarded(cluster string) (f mqtt.Forwarded, via string) {
 
 // Identify gives a message an IDMark unless it has one.
 func (m *Message) Identify(id string) {
-	f, _ := mqtt.ParseForward(m.Properties) // the inbox refuses invalid ones
+	f, _ := mqtt.ParseForward(m.Properties) // the inbox refuses invalid properties
 	for name := range f.UserProperties.All() {
 		if name == IDMark {
 			return

@@ -31,8 +31,8 @@ func (n *Network) AnswerTimeout() time.Duration { return n.Timeout.Or(30 * time.
 
 func (n *Network) namesTLS() bool { return n.CAFile+n.CertFile+n.ServerName != "" }
 
-// Encrypts reports whether the servers are reached with TLS. If choice is nil, they are, unless all are on this machine and no TLS setting
-// is given.
+// Encrypts reports whether the servers are reached with TLS. If choice is nil, TLS is used unless all servers are on this machine and no
+// TLS setting is given.
 func (n *Network) Encrypts(choice *bool, servers ...string) bool {
 	if choice != nil {
 		return *choice
@@ -112,7 +112,7 @@ func (n *Network) Dialer(lease Lease, encryption *tls.Config) func(ctx context.C
 	}
 }
 
-// Guard returns a connection that checks the lease before each write. The check must be this low: the buffers and retries of a client
+// Guard returns a connection that checks the lease before each write. The check is at the socket, since the buffers and retries of a client
 // library would otherwise send old data when a frozen node wakes up.
 func (l Lease) Guard(conn net.Conn) net.Conn { return &guarded{conn, l} }
 

@@ -59,10 +59,10 @@ type Record struct {
 	Key    string    // records with the same key keep their order
 	Target string    // the Kafka topic, MQTT topic, stream or channel; for a webhook or workers, the topic to report
 
-	Node     string // the client's node
+	Node     string // the node that the client is connected to
 	ClientID string
 	Username string // empty if it is not known
-	Reason   string // of Disconnected
+	Reason   string // why the client was disconnected
 }
 
 // Offset is a position in a Kafka partition or a Redis stream, compared element by element: {offset, 0} in Kafka, an entry's ID in Redis.
@@ -72,7 +72,7 @@ type Offset [2]uint64
 type Incoming struct {
 	Message // Topic is the MQTT topic that the message carries, or else Name
 
-	From int    // Bridge.In[From] has brought it; -1 for a worker's reply
+	From int    // the index of the matching rule in Bridge.In; -1 for a worker's reply
 	Name string // the Kafka topic, MQTT topic, stream or channel
 	Key  string // of a Kafka record
 
@@ -95,7 +95,7 @@ type Mirror interface {
 	// Unconfirmed returns the remote topics of retained messages that the bridge once imported, and for which no Stored message has come.
 	Unconfirmed() []string
 	// Finish deletes the retained messages of the asked topics that are still unconfirmed, and records that both brokers agree again. The
-	// argument cluster is as in Incoming.
+	// argument cluster is the remote cluster's ID, or "".
 	Finish(ctx context.Context, asked []string, cluster string) error
 }
 

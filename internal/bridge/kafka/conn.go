@@ -28,14 +28,14 @@ type conn struct {
 	settings        *Settings
 	bridge          connector.Bridge
 	options         []kgo.Opt       // common to the producer and the consumer
-	leased          context.Context // ends with the lease
+	leased          context.Context // ends when the lease expires
 	client          *kgo.Client
 	id              string          // the transactional id; empty without transactions
 	found           map[string]bool // the topics that can be written to
 	committed       connector.Place
 	targetPositions map[string]connector.Place // by topic
 	failure         lastFailure
-	serial          int64 // of the last stored position
+	serial          int64 // the serial number of the last stored position
 }
 
 // backoff is the pause before a request is repeated because Kafka is still ending the previous transaction.
@@ -117,7 +117,7 @@ func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	return c, nil
 }
 
-// takeOver fences off the previous owner, which ends its open transaction, and then reads the position that it has stored.
+// takeOver fences off the previous owner, so that Kafka ends that owner's open transaction. Then it reads the stored position.
 func (c *conn) takeOver(ctx context.Context) error {
 	if err := c.client.Ping(ctx); err != nil || c.id == "" {
 		return err

@@ -38,7 +38,7 @@ type topic struct {
 	identity identity
 	reported [16]byte // the topic's ID at the last refresh
 	sources  []string // by partition; nil while the topic is not being read
-	failed   bool     // since the last refresh
+	failed   bool     // reading has failed since the last refresh
 }
 
 func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
@@ -171,7 +171,7 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 	return messages
 }
 
-// advance records the offset of a record, and reports whether to import it. The partition's oldest offset is start.
+// advance records the offset of a record, and reports whether to import it. The argument start is the partition's oldest offset.
 func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
 	if int(k.Partition) >= len(t.sources) {
 		return false
@@ -213,7 +213,7 @@ const noID = "00000000000000000000000000000000"
 // identity distinguishes a topic from a deleted one of the same name. The offsets of its partitions are stored as NAME/LABEL/PARTITION. The
 // bridge's note has the identities, by name.
 type identity struct {
-	ID    string `json:"id"`    // the last one that the brokers have reported
+	ID    string `json:"id"`    // the last topic ID that the brokers have reported
 	Label string `json:"label"` // the ID when reading began
 }
 
@@ -231,7 +231,7 @@ func (c *consumer) identify(name, id string) identity {
 		}
 	}
 	switch {
-	case known.ID != "" && known.ID != noID, len(labels) != 1: // it was created again
+	case known.ID != "" && known.ID != noID, len(labels) != 1: // the topic was recreated
 		return identity{id, id}
 	case id == noID:
 		return identity{label, label}

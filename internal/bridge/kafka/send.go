@@ -133,7 +133,7 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 		if err := c.restart(ctx); err != nil {
 			return err
 		}
-		rest, step = batch, max(step/4, 1) // they were only too large together
+		rest, step = batch, max(step/4, 1) // each record fits alone, so send smaller parts
 	}
 	err := c.withTimeout(ctx, func(ctx context.Context) error {
 		if err := retry(ctx, func() error { return c.storePositions(ctx, c.positions(batch, through)) }); err != nil {
@@ -239,7 +239,7 @@ func describe(ctx context.Context, client *kgo.Client, names iter.Seq[string]) (
 	for name := range names {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	if request.Topics == nil { // it would ask for all
+	if request.Topics == nil { // a request without topics would ask for all
 		return nil, nil
 	}
 	response, err := request.RequestWith(ctx, client)
@@ -249,7 +249,7 @@ func describe(ctx context.Context, client *kgo.Client, names iter.Seq[string]) (
 	return slices.DeleteFunc(response.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic == nil }), nil
 }
 
-// forbids reports whether the brokers say that the user lacks a right to a topic. Not all of them list the rights.
+// forbids reports whether the brokers say that the user lacks a right to a topic. Not all brokers list the rights.
 func forbids(t *kmsg.MetadataResponseTopic, right kmsg.ACLOperation) bool {
 	return t.AuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0 && t.AuthorizedOperations&(1<<right) == 0
 }

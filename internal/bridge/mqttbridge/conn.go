@@ -17,7 +17,7 @@ import (
 
 var errTimeout = errors.New("no answer from the broker within the timeout")
 
-// conn is a connection to the broker. All owners use the same client ID, so the broker closes that of the previous one.
+// conn is a connection to the broker. All owners use the same client ID, so the broker closes the previous owner's connection.
 type conn struct {
 	settings *Settings
 	bridge   connector.Bridge
@@ -25,7 +25,7 @@ type conn struct {
 	session  session
 	replay   replay
 	queue    *connector.Queue[delivery]
-	stop     context.CancelFunc // releases the client's reader from a full queue
+	stop     context.CancelFunc // unblocks the client's reading goroutine if the queue is full
 	pinging  sync.Mutex
 
 	arrived, acknowledged atomic.Uint64 // messages
@@ -44,8 +44,8 @@ func open(ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn,
 		}
 		return nil, err
 	}
-	// Leave subscribing to Receive if more messages than the queue holds could precede a SUBACK: those queued in the session, or the
-	// retained messages of an earlier filter.
+	// Nothing drains the queue before Receive runs. So subscribe here only if no messages can arrive before a SUBACK: neither those queued
+	// in the session, nor the retained messages of an earlier filter.
 	if len(b.In) == 0 || len(b.In) == 1 && !c.client.Connack().SessionPresent {
 		if err := c.subscribe(ctx, false); err != nil {
 			c.Close()

@@ -124,14 +124,14 @@ func (c *conn) catchUp(ctx context.Context) error {
 	return c.ping(ctx)
 }
 
-// buckets exceeds the bridge's Receive Maximum, so the messages in flight have different buckets.
+// buckets exceeds the bridge's Receive Maximum, so the messages in flight fall into different buckets.
 const buckets = 1024
 
 // deduplicator recognises messages that a broker sends again because their acknowledgements were lost. They have the DUP flag and their
 // original packet ID [MQTT-4.4.0-1].
 //
 // The packet ID selects a bucket. Each bucket is a source in the replicated state, so it is updated atomically with the message. Its offset
-// is the number of messages that it has had, and a hash of the last one. That pair is also the message's ID.
+// is the count of the bucket's messages and a hash of the last one. That pair is also the message's ID.
 type deduplicator struct {
 	bridge  string
 	offsets map[string]connector.Offset

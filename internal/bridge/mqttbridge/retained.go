@@ -33,7 +33,7 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 		}
 		c.replay.end()
 		mirror.Begin()
-		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from connector.From) bool { // so that they are sent again
+		c.session.Filters = slices.DeleteFunc(c.session.Filters, func(from connector.From) bool { // so that fetch subscribes to them again
 			at := slices.Index(c.bridge.In, from)
 			return at >= 0 && mirror.Retains(at)
 		})
@@ -55,7 +55,7 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 	return mirror.Finish(ctx, asked, c.cluster())
 }
 
-// awaitBacklog waits for the messages queued in the session. Those with the retain flag would be mistaken for the retained store.
+// awaitBacklog waits for the messages queued in the session. Otherwise those with the retain flag would count as stored messages.
 func (c *conn) awaitBacklog(ctx context.Context) error {
 	for round, before := 0, uint64(0); round < backlogRounds; round++ {
 		err := c.catchUp(ctx)
@@ -74,7 +74,7 @@ const probeMark = 3
 // probe subscribes to single topics for their retained messages, and returns those that the broker has granted. A wildcard is not enough to
 // prove that a message is gone: Mosquitto drops what exceeds its queue, and some cloud brokers send none for wildcards.
 func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ error) {
-	var probes, filters []connector.From // a topic that is a filter of the bridge is asked for with that filter's options
+	var probes, filters []connector.From // a topic that equals a filter of the bridge keeps that filter's options
 	for _, name := range names {
 		if at := slices.IndexFunc(c.bridge.In, func(from connector.From) bool { return from.Name == name }); at >= 0 {
 			filters = append(filters, c.bridge.In[at])
@@ -135,7 +135,7 @@ type replay struct {
 	mu      sync.Mutex
 	filters []connector.From        // empty: no replay is under way
 	first   map[uint64]firstMessage // by the hash of the topic
-	grown   bool                    // since the last call of over
+	grown   bool                    // a new topic has appeared since the last call of over
 }
 
 // firstMessage is the first retained message that has arrived on a topic.
@@ -163,7 +163,7 @@ func (r *replay) stored(p *mqtt.Publish) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	copies := 0 // each filter brings one, unless it is shared
+	copies := 0 // the broker sends one copy for each matching filter that is not shared
 	for _, from := range r.filters {
 		if group, filter, _ := topic.Parse(from.Name); group == "" && topic.Match(filter, p.Topic) {
 			copies++

@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Send publishes in rounds. A round has up to a window of records of each key. A key leaves the rounds once one of its records fails.
+// Send publishes in rounds. A round has at most Settings.Window records per key. After a failure, the key's other records are not sent.
 func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.Place) ([]error, error) {
 	outcomes, window := connector.Unsent(len(records)), c.settings.window()
 	failed := func(i int) bool { return !connector.Settled(outcomes[i]) }
@@ -47,7 +47,7 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 func (c *conn) publish(ctx context.Context, records []connector.Record, round []int, outcomes []error) error {
 	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()
-	defer context.AfterFunc(ctx, c.client.Close)() // which fails everything that waits for an answer
+	defer context.AfterFunc(ctx, c.client.Close)() // closing fails all publishes that wait for an answer
 	var answered sync.WaitGroup
 	var unconfirmed []int // sent at QoS 0
 	for _, i := range round {

@@ -32,7 +32,7 @@ type session struct {
 	Replaying []connector.From `json:"replaying,omitempty"`
 	// Failed has the filters for which the broker has refused or disconnected, the latest last. They are retried after the others.
 	Failed []connector.From `json:"failed,omitempty"`
-	// Doublings is how often the delay before they are tried again has doubled.
+	// Doublings is how often the delay before retrying the failed filters has doubled.
 	Doublings int `json:"doublings,omitempty"`
 }
 
@@ -98,8 +98,8 @@ func (c *conn) fetch(ctx context.Context, again bool) error {
 	return c.storeSession(ctx, c.session)
 }
 
-// subscribe sends the difference between the session and the settings, which is usually none. With again it includes the
-// filters that have failed.
+// subscribe subscribes and unsubscribes until the session matches the settings; usually it already does. If again is set, it also retries
+// the failed filters.
 func (c *conn) subscribe(ctx context.Context, again bool) error {
 	limited, cancel := c.settings.withTimeout(ctx)
 	defer cancel()

@@ -20,7 +20,7 @@ const maxDenied = 50_000
 // channels is the mode that sends and receives bare payloads by Pub/Sub. Redis does not store them, so only present subscribers get them.
 type channels struct {
 	*conn
-	patterns  []string // of Bridge.In
+	patterns  []string // the names in Bridge.In
 	forbidden []string // patterns that Redis has not allowed yet
 
 	accepted int            // messages that Redis has taken
@@ -43,7 +43,7 @@ func openChannels(ctx context.Context, base *conn) (connector.Conn, error) {
 	return c, err
 }
 
-// subscribeAllowed adds the patterns that the user may have now. Each is tried alone first, since Redis refuses all or none.
+// subscribeAllowed subscribes to the patterns that Redis now allows. Each is tried alone first, since Redis refuses all or none.
 func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 	var allowed, forbidden []string
 	for _, pattern := range c.forbidden {
@@ -89,8 +89,8 @@ func (c *channels) Send(ctx context.Context, records []connector.Record, _ conne
 	return outcomes, err
 }
 
-// othersAccepted reports whether Redis has accepted a message since it first denied this channel. If not, the user may have lost all
-// rights.
+// othersAccepted reports whether Redis has accepted a message since it first denied this channel. If not, the bridge's user may have lost
+// all rights.
 func (c *channels) othersAccepted(channel string) bool {
 	if len(c.denied) > maxDenied {
 		clear(c.denied)

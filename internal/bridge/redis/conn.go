@@ -90,7 +90,7 @@ func (c *conn) subscribe(ctx context.Context, s *redis.PubSub) error {
 	return err
 }
 
-// listen calls take with batches of the subscription's messages, until something fails. It runs beside concurrently, unless that is nil.
+// listen calls take with batches of the subscription's messages, until something fails. It also runs the function beside, if not nil.
 func (c *conn) listen(ctx context.Context, beside func(context.Context) error, take func([]*redis.Message) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	defer c.closeOnCancel(ctx)()

@@ -62,7 +62,7 @@ type streamCursor struct {
 	from         int // index in Bridge.In
 	name, source string
 	last         connector.Offset
-	begun        bool  // last is the ID of an entry
+	begun        bool  // an entry has been read, and last is its ID
 	count        int64 // how many entries the stream has had up to last, including deleted ones; -1: unknown
 }
 

@@ -60,7 +60,7 @@ func (c requests) Send(ctx context.Context, records []connector.Record, _ connec
 		if f.ResponseTopic == "" {
 			continue
 		}
-		q := request{response{r.Place.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic} // nil would be null
+		q := request{response{r.Place.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic} // nil becomes null in JSON
 		sent, _ := json.Marshal(q)
 		kept, _ := json.Marshal(openRequest{q, c.bridge.ID(), f.CorrelationData, r.QoS})
 		pipe.Set(ctx, requestPrefix+q.ID, kept, c.settings.RequestTTL.Or(5*time.Minute))

@@ -22,7 +22,7 @@ func (p *Plan) checkLoops(before []*Plan) (err error) {
 	return err
 }
 
-// checkCircle returns an error if the bridge back would import a message that this bridge has sent, and this bridge would send it again.
+// checkCircle returns an error if another bridge, back, would import a message that p has sent, and p would send it again.
 func (p *Plan) checkCircle(back *Plan) error {
 	again := slices.DeleteFunc(slices.Clone(back.In), func(in In) bool {
 		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.pattern(in.filter()), out.Filter) })
@@ -30,7 +30,7 @@ func (p *Plan) checkCircle(back *Plan) error {
 	return p.checkReturn(&Plan{Table: Table{Name: back.Name, In: again}})
 }
 
-// checkReturn returns an error if the bridge back, which has the same server, would import a message that this bridge has sent.
+// checkReturn returns an error if back, a bridge to the same server, would import a message that p has sent.
 func (p *Plan) checkReturn(back *Plan) error {
 	overlap := channelsOverlap
 	if p.MQTT != nil {

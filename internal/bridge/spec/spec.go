@@ -26,7 +26,7 @@ import (
 // Plan is a bridge whose table has been checked and completed with defaults. It does not change, and may be shared.
 type Plan struct {
 	Table
-	Spec      replica.BridgeSpec // what the cluster stores of it
+	Spec      replica.BridgeSpec // the bridge as the cluster stores it
 	Kind      string             // the name of its connector's table
 	Connector connector.Settings
 	Traits    connector.Traits
@@ -154,7 +154,7 @@ func (s *Size) UnmarshalText(text []byte) (err error) {
 // serversFile is in a node's secrets directory. If it exists, the node's bridges connect only to the servers that it lists.
 const serversFile = "allowed-servers"
 
-// Owner is the node that runs a bridge, as its connector sees it.
+// Owner has what a connector needs from the node that runs the bridge.
 type Owner interface {
 	connector.Note
 	ReportProblem(subject string, cause error)

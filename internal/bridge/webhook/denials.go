@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	maxDenials    = 32              // in one Send without a success; then the bridge pauses
+	maxDenials    = 32              // denials in one Send without a success, after which the bridge pauses
 	deniedPause   = 2 * time.Second // the length of that pause
 	rememberFor   = time.Minute     // how long a denial of a record or a key is remembered
 	maxRemembered = 1 << 16         // records and keys that are remembered
@@ -21,7 +21,7 @@ type denials struct {
 	mu           sync.Mutex
 	lastAccepted time.Time // when the last accepted request began
 	records      map[connector.Place]denial
-	barred       map[string]time.Time // keys whose records the server all denies, and when that was found
+	barred       map[string]time.Time // keys of which the server denies every record, and when that was found
 	count        int                  // denials in this Send; -1 once a request is accepted
 }
 
@@ -66,8 +66,8 @@ func (d *denials) accepted(began time.Time, records []connector.Record) {
 // classify returns the outcome of the denied records[key[0]], and whether to try the next record of its key. The argument before counts the
 // key's denied records that precede it, and lastAccepted was read before its request.
 //
-// If the server is repaired between two such requests, the first record becomes a dead letter needlessly. To make that rare, the same
-// records are tried ahead only once a minute.
+// If the server is repaired between two such requests, the first record becomes a dead letter needlessly. To make that rare, the records
+// behind a denied one are tried only once a minute.
 func (d *denials) classify(records []connector.Record, key []int, before int, lastAccepted time.Time, cause error) (outcome error, tryNext bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -61,7 +61,7 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 // sendEach posts the records of a key one after the other, and several keys at a time.
 func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcomes []error, atATime int) error {
 	began := time.Now()
-	requests, failed := errgroup.WithContext(ctx) // requests in flight use ctx and finish, or they would have to be repeated
+	requests, failed := errgroup.WithContext(ctx) // requests use ctx, so one failure does not cancel those in flight
 	requests.SetLimit(atATime)
 	for _, group := range connector.ByKey(records) {
 		requests.Go(func() (err error) {
@@ -165,7 +165,7 @@ func (c *conn) post(ctx context.Context, records []connector.Record) (outcome, e
 var (
 	temporary   = []int{http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests}
 	unknownUser = []int{http.StatusUnauthorized, http.StatusProxyAuthRequired}
-	ambiguous   = []int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed} // for this message, or for all
+	ambiguous   = []int{http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed} // may concern this message or all
 )
 
 func (c *conn) outcome(response *http.Response) error {

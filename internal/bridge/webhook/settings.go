@@ -25,7 +25,7 @@ type Settings struct {
 	Headers       map[string]string            `toml:"headers"`
 	SecretHeaders map[string]*connector.Secret `toml:"secret-headers"`
 	Batch         bool                         `toml:"batch"`        // a request has an array of objects
-	MaxRequests   int                          `toml:"max-requests"` // at a time, each for another key
+	MaxRequests   int                          `toml:"max-requests"` // concurrent requests, each for another key
 }
 
 // credentials are headers whose values must not be in the settings, which all nodes store.

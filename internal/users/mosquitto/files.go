@@ -1,7 +1,7 @@
 // Package mosquitto takes users and their rights from Mosquitto's password file and ACL file.
 //
 // A client has the rights that Mosquitto gives it, with two exceptions for safety: a client's name cannot make a pattern match topics that
-// begin with $, and names that contain %u or %c are allowed nothing by patterns.
+// begin with $, and patterns allow nothing to a client whose name contains %u or %c.
 //
 // # Concurrency
 //

@@ -17,8 +17,8 @@ type Algorithm struct {
 	Name       string
 	SaltFirst  bool   // the salt comes before the password, not behind it; not for PBKDF2
 	Unsalted   bool   // the salt is not used
-	Iterations int    // of PBKDF2
-	Key        string // of HMAC
+	Iterations int    // only for PBKDF2
+	Key        string // only for HMAC
 }
 
 // Check says what is wrong with the algorithm.
@@ -43,8 +43,8 @@ func (a Algorithm) parts() (kind, digest string) {
 	return "", a.Name
 }
 
-// Hash returns the hash with the given digest, in hex or base64, and the given salt, which may be empty. Errors contain neither. A digest
-// that names its own algorithm overrides a, since a table may mix several kinds.
+// Hash returns the hash with the given digest, in hex or base64, and the given salt, which may be empty. Errors contain neither value. A
+// digest that names its own algorithm is read by that algorithm, since a table may mix several kinds.
 func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	if err := a.Check(); err != nil {
 		return nil, err

@@ -12,8 +12,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Limits for password hashes from a file, so that a typing error cannot exhaust the machine, and for their lengths in
-// bytes.
+// Limits on the parameters of a stored hash, so that a typing error cannot exhaust the machine. The lengths of salts and keys are in bytes.
 const (
 	maxMemory = 256 << 10 // KiB
 	maxPasses = 64
@@ -62,7 +61,7 @@ func (a *argon2id) hash(key []byte) *Hash {
 
 var errHashForm = errors.New("not a hash of the form $argon2id$v=19$m=…,t=…,p=…$salt$key")
 
-// ParseArgon2id parses an Argon2id hash in PHC form. Errors do not contain it.
+// ParseArgon2id parses an Argon2id hash in PHC form. Errors do not contain the hash.
 func ParseArgon2id(s string) (*Hash, error) {
 	parts := strings.Split(s, "$")
 	if len(parts) != 6 || parts[0] != "" || parts[1] != "argon2id" || parts[2] != "v="+strconv.Itoa(argon2.Version) {

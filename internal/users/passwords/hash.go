@@ -1,7 +1,7 @@
 // Package passwords checks passwords against hashes that other programs have made.
 //
-// Parse reads hashes that name their algorithm, as files have them. Algorithm builds one from a bare digest and its salt, as tables have
-// them. A hash that would be too expensive to check is an error. The caller bounds how many checks run at a time; see users.Store.
+// Parse reads hashes that name their algorithm, as in password files. Algorithm builds a hash from a bare digest and its salt, as in
+// database tables. A hash that would be too expensive to check is an error. The caller bounds how many checks run at a time.
 //
 // # Concurrency
 //
@@ -26,7 +26,7 @@ type Hash struct {
 	check func(password []byte) bool
 }
 
-// Matches reports whether it is the password's hash. Its time does not depend on how much of the hash is right. A password with
+// Matches reports whether h is the password's hash. Its time does not depend on how much of the hash is right. A password with
 // several Unicode spellings is accepted as sent and in its normal form.
 func (h *Hash) Matches(password []byte) bool {
 	right := h.check(password)

@@ -18,7 +18,7 @@ var (
 	ErrFull    = errors.New("the cluster has no space for more users")
 )
 
-// Add adds a user. Like all changes, it returns when that is ordered and in force on this node.
+// Add adds a user. Like all changes, it returns when the change is in force on this node.
 func (s *Store) Add(ctx context.Context, name string, u *User) error {
 	err := s.put(ctx, name, u, 0)
 	if errors.Is(err, ErrChanged) {
@@ -93,7 +93,7 @@ func (s *Store) submit(ctx context.Context, cmd *replica.Put) error {
 		return ErrChanged
 	case replica.Full:
 		return ErrFull
-	default: // also for a name that nobody can have
+	default: // also if the name is invalid
 		return ErrUnknown
 	}
 }

@@ -36,7 +36,7 @@ func (s *Store) Certified(name string) (*Login, error) {
 	return s.open(Login{user: u}), nil
 }
 
-// Authenticate checks a user's password. The error is ErrUnknown, or one of Config.Passwords.
+// Authenticate checks a user's password. The error is ErrUnknown, or an error of Config.Passwords.
 func (s *Store) Authenticate(ctx context.Context, from netip.Addr, name string, password []byte) (*Login, error) {
 	u := s.find(name)
 	if u == nil || name == users.Everyone {
@@ -107,7 +107,7 @@ func (l *Login) MayAddress(user, client, topic string, qos byte, retain bool) bo
 }
 
 const (
-	maxRenewals  = 64               // that may wait; further ones are left to the user's next login
+	maxRenewals  = 64               // queued renewals; further ones wait for the user's next login
 	renewTimeout = 10 * time.Second // for a change to be ordered
 )
 

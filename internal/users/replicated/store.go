@@ -45,7 +45,7 @@ type Store struct {
 	config   Config
 	none     *rules               // the empty list of rules
 	everyone atomic.Pointer[user] // has the rules for users without their own; nil if there is no such entry
-	logins   atomic.Int64         // that are open
+	logins   atomic.Int64         // the number of open logins
 	renewals chan renewal
 
 	mu     sync.RWMutex
@@ -57,7 +57,7 @@ type Store struct {
 type user struct {
 	name   string
 	at     int                    // index in Store.all; guarded by Store.mu
-	logins atomic.Int64           // that are open
+	logins atomic.Int64           // the number of open logins
 	record atomic.Pointer[record] // nil: the user was removed
 }
 

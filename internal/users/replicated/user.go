@@ -25,7 +25,7 @@ type User struct {
 // account is a User that is ready for use. It is immutable.
 type account struct {
 	User
-	index uint64          // of the entry
+	index uint64          // the index of the user's last change
 	hash  *passwords.Hash // nil: there is no password
 	rules *rules          // nil: those of users.Everyone
 }
@@ -77,7 +77,7 @@ func readAccount(e *replica.Entry) (*account, error) {
 // Bounds of a page of List.
 const (
 	pageUsers = 50_000
-	pageBytes = 16 << 20 // of entries
+	pageBytes = 16 << 20 // the total size of a page's entries
 )
 
 // Listed is a user in a list.

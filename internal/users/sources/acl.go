@@ -65,7 +65,7 @@ func entryOf(r *users.Rule) entry {
 // entry is one element of an access list as EMQX has it.
 type entry struct {
 	Permission string   `json:"permission"`
-	Action     string   `json:"action"` // "" is all
+	Action     string   `json:"action"` // "" means all actions
 	Topic      string   `json:"topic"`
 	Topics     []string `json:"topics,omitempty"` // instead of Topic
 	QoS        any      `json:"qos,omitempty"`    // a number, a list, or a text such as "0,1"; nil: all
@@ -219,7 +219,7 @@ func readQoS(text string) ([3]bool, error) {
 // left out, and one that denies is widened or is an error.
 func (g *Grant) add(r users.Rule, who *subject) (err error) {
 	if shared, ok := strings.CutPrefix(r.Filter, "$share/"); ok && who != nil {
-		// A shared subscription is checked by its filter alone, as in EMQX, so only that can be denied.
+		// A shared subscription is checked by its filter alone, as in EMQX, so only the filter can be denied.
 		if r.Allow || !r.Subscribe {
 			return nil
 		}

@@ -29,7 +29,7 @@ type digest [sha256.Size]byte
 
 // answer is what a source has said about a login.
 type answer struct {
-	grant   *Grant // nil: it does not know the user
+	grant   *Grant // nil if the source does not know the user
 	unknown error  // the reason if grant is nil; nil if the answer comes from the cache
 	until   time.Time
 	cache   *cache // where to remember it; nil if the answer comes from the cache

@@ -14,7 +14,7 @@ const maxAnswer = 1 << 20
 
 var errTooLong = fmt.Errorf("the answer has more than %d bytes", maxAnswer)
 
-// Remote are the keys of sources that are asked over HTTP.
+// Remote has the settings of sources that are asked over HTTP.
 type Remote struct {
 	URL    string `toml:"url"`
 	Proxy  string `toml:"proxy"`   // default: none, whatever the environment says
@@ -37,7 +37,7 @@ func (t *table) newClient(r *Remote) (*client, *url.URL, error) {
 	transport := &http.Transport{
 		TLSClientConfig:        encryption,
 		ForceAttemptHTTP2:      true,
-		DisableCompression:     true, // a short answer could become a long one
+		DisableCompression:     true, // a small compressed answer could expand to a huge one
 		MaxResponseHeaderBytes: 64 << 10,
 		MaxIdleConnsPerHost:    defaultRequests,
 		IdleConnTimeout:        30 * time.Second,

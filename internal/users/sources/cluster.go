@@ -12,7 +12,7 @@ import (
 // ofCluster is the type of the source that has the users of the cluster.
 const ofCluster = "cluster"
 
-// clusterTable are the keys of the source of type cluster. Nothing is cached: a change must hold at once.
+// clusterTable has the settings of the source of type cluster. Nothing is cached: a change must hold at once.
 type clusterTable struct {
 	Type    string `toml:"type"`
 	Name    string `toml:"name"`

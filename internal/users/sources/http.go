@@ -19,13 +19,13 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// httpTable are the keys of a source of type http.
+// httpTable has the settings of a source of type http.
 type httpTable struct {
 	Common
 	Remote
 	Method        string              `toml:"method"`  // "post", the default, or "get"
 	Body          map[string]template `toml:"body"`    // a JSON object or a form, or the query of "get"
-	Headers       map[string]string   `toml:"headers"` // as they are
+	Headers       map[string]string   `toml:"headers"` // sent unchanged, without placeholders
 	SecretHeaders map[string]Secret   `toml:"secret-headers"`
 }
 
@@ -38,7 +38,7 @@ type httpSource struct {
 	header      http.Header
 	form        bool // the body is a form, not JSON
 	certified   bool // it is asked about clients with a certificate
-	nameIsToken bool // see Grant
+	nameIsToken bool // the user name is sent as a credential; see Grant.NameIsToken
 	log         *zap.Logger
 }
 
@@ -163,7 +163,7 @@ func (h *httpSource) request(ctx context.Context, l *Login) (*http.Request, erro
 	case h.form:
 		body = []byte(form.Encode())
 	default:
-		body, _ = json.Marshal(object) // texts never fail
+		body, _ = json.Marshal(object) // strings cannot fail
 	}
 	r, err := http.NewRequestWithContext(ctx, h.method, at.String(), bytes.NewReader(body))
 	if err != nil {

@@ -21,10 +21,10 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// jwtTable are the keys of a source of type jwt. One of Secret, PublicKeyFile and URL is set.
+// jwtTable has the settings of a source of type jwt. One of Secret, PublicKeyFile and URL is set.
 type jwtTable struct {
 	Common
-	Remote                         // of a JSON Web Key Set
+	Remote                         // the server of a JSON Web Key Set
 	RefreshInterval Time           `toml:"refresh-interval"`
 	Secret          *Secret        `toml:"secret"`        // for HMAC
 	SecretBase64    bool           `toml:"secret-base64"` // the secret is written in Base64
@@ -40,7 +40,7 @@ type jwtSource struct {
 	user         string
 	requirements []requirement
 	log          *zap.Logger
-	warn         sync.Once // about an audience that is not checked
+	warn         sync.Once // warns that the audience is not checked
 }
 
 // keyring finds the keys that may have signed a token. An error means that it cannot tell.
@@ -58,7 +58,7 @@ func newJWT(t *table) (Source, error) {
 	}
 	j := &jwtSource{user: cmp.Or(c.UserClaim, "sub"), log: t.log, parser: jwt.NewParser(
 		jwt.WithValidMethods(slices.Concat(hmacMethods, rsaMethods, []string{"ES256", "ES384", "ES512", "EdDSA"})),
-		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(), // see validity; the library overflows on large times
+		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(), // validity checks the times; the library overflows on large ones
 	)}
 	if j.requirements, err = t.readRequirements(nil, c.Claims); err != nil {
 		return nil, err
@@ -188,7 +188,7 @@ const clockSkew = 10 * time.Second
 
 // requirement is what the configuration requires of one claim.
 type requirement struct {
-	path []string // of names, for a claim within others
+	path []string // the claim's name; several names for a nested claim
 	want template
 }
 

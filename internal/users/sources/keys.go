@@ -208,13 +208,13 @@ type keySet struct {
 	refresh time.Duration
 	log     *zap.Logger
 	fetches singleflight.Group
-	leftOut []string // as last logged; only fetch uses it
+	leftOut []string // the unusable keys that were last logged; only fetch uses it
 
 	mu      sync.Mutex
 	keys    fixedKeys // guarded by mu, as are all below
-	fetched time.Time // when they came; zero: never
+	fetched time.Time // when the keys were fetched; zero if never
 	tried   time.Time // when the last request ended
-	problem error     // of the last request
+	problem error     // the error of the last request
 }
 
 func (t *table) newKeySet(c *jwtTable) (keyring, error) {

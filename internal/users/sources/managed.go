@@ -20,7 +20,7 @@ import (
 // managed wraps a Source with what all types share: limits, the cache, the validation of rules, and counters.
 type managed struct {
 	name, kind string
-	origin     string // see table
+	origin     string // the input that the source was opened with; see table.origin
 	source     Source
 	allow      bool // the default if no rule matches
 	timeout    time.Duration
@@ -53,14 +53,14 @@ func (m *managed) closeIdle() bool {
 type Status struct {
 	Name       string
 	Type       string
-	Asking     int64  // logins that it is being asked about, or that wait for that
+	Asking     int64  // logins that wait for the source's answer
 	Granted    uint64 // logins
 	Refused    uint64 // logins
 	Unknown    uint64 // logins of users that it does not know
 	Unanswered uint64 // logins about which it did not answer
 	Cached     uint64 // logins that an earlier answer decided
 	Failing    bool   // it did not answer the last time
-	Problem    string `json:",omitempty"` // why
+	Problem    string `json:",omitempty"` // why it is failing
 }
 
 func (m *managed) status() Status {

@@ -9,12 +9,12 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// mosquittoTable are the keys of a source of type mosquitto.
+// mosquittoTable has the settings of a source of type mosquitto.
 type mosquittoTable struct {
 	Common
 	PasswordFile   string            `toml:"password-file"`
 	ACLFile        string            `toml:"acl-file"`        // default: everything is allowed
-	Version        mosquitto.Version `toml:"version"`         // of Mosquitto, for patterns; default: 2.0
+	Version        mosquitto.Version `toml:"version"`         // the Mosquitto release whose pattern rules apply; default: 2.0
 	AllowAnonymous bool              `toml:"allow-anonymous"` // clients without a user name may log in, with the first rules of the ACL file
 }
 
@@ -87,8 +87,8 @@ type fileBased interface {
 	recheck(l *Login, h *passwords.Hash) (*Grant, error)
 }
 
-// Account is a client that has logged in by a fileBased source. It has the rights that the files give it now, or gave it last if the
-// source has been removed. The methods are safe for concurrent use.
+// Account is a client that has logged in by a fileBased source. It has the rights that the files give it now. If the source has been
+// removed, it keeps its last rights. The methods are safe for concurrent use.
 type Account struct {
 	users.Live
 

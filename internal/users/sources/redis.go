@@ -19,7 +19,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// redisTable are the keys of a source of type redis.
+// redisTable has the settings of a source of type redis.
 type redisTable struct {
 	Common
 	Server
@@ -37,7 +37,7 @@ var layouts = map[string]layout{
 }
 
 type layout struct {
-	userKey, rightsKey template // rightsKey is that of a hash with a field for each topic
+	userKey, rightsKey template // rightsKey names a hash with a field for each topic
 	user               func(ctx context.Context, db *redis.Client, key string, l *Login) (fields, error)
 	right              func(value string) (fields, error)
 }
@@ -81,7 +81,7 @@ func newRedis(t *table) (Source, error) {
 	options := &redis.Options{
 		Addr: at.address(), Username: c.Username, Password: at.password, DB: c.Database, TLSConfig: at.tls,
 		PoolSize: most, MaxActiveConns: most, ConnMaxIdleTime: 30 * time.Second, // firewalls forget connections
-		MaxRetries: most, MinRetryBackoff: -1, MaxRetryBackoff: -1, // at once: all idle connections may be dead
+		MaxRetries: most, MinRetryBackoff: -1, MaxRetryBackoff: -1, // retry at once, since all idle connections may be dead
 		DialTimeout: maxTimeout, DialerRetries: 1, ContextTimeoutEnabled: true,
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
@@ -100,7 +100,7 @@ func newRedis(t *table) (Source, error) {
 // limitedConn is a connection on which no answer may be longer than maxAnswer.
 type limitedConn struct {
 	net.Conn
-	read int // since the last request
+	read int // bytes read since the last request
 }
 
 func (b *limitedConn) Write(p []byte) (int, error) {

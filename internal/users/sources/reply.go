@@ -20,7 +20,7 @@ const (
 const (
 	// lastSecond is the end of the year 9999 as a Unix time.
 	lastSecond = 253_402_300_799
-	// From inMilliseconds on, expire_at is read as milliseconds, which some services send. As such it is in the year 2001.
+	// Some services send expire_at in milliseconds. A value of at least inMilliseconds (the year 2001 in that unit) is read that way.
 	inMilliseconds = 1_000_000_000_000
 )
 
@@ -103,7 +103,7 @@ func (p *profile) addTo(g *Grant, l *Login) error {
 	who.client, _ = p.ClientID.(string)
 	who.zone, _ = p.Zone.(string)
 	text, _ := textOf(p.Superuser)
-	g.Superuser = text == "true" || isPositive(text) // anything else is no, as in EMQX
+	g.Superuser = text == "true" || isPositive(text) // any other value means false, as in EMQX
 	if err := g.readRights(p.ACL, who); err != nil {
 		return badRule{err}
 	}

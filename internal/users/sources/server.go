@@ -16,12 +16,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Server are the keys of sources that are databases.
+// Server has the settings of sources that are databases.
 type Server struct {
 	Address  string  `toml:"server"` // HOST or HOST:PORT
 	Username string  `toml:"username"`
 	Password *Secret `toml:"password"` // default: none
-	TLS      *bool   `toml:"tls"`      // default: unless the server is on this machine and there is no CAFile
+	TLS      *bool   `toml:"tls"`      // default: true, unless the server is on this machine and there is no CAFile
 	CAFile   string  `toml:"ca-file"`  // PEM with the authorities of the server's certificate; default: the system's
 }
 

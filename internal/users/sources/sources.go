@@ -70,7 +70,7 @@ type Login struct {
 	Cluster *replicated.Store
 }
 
-// verify checks the password against a user's hash. If the user has none, known is false, and h is another user's or nil. The error is
+// verify checks the password against a user's hash. If the user has none, known is false, and h is another user's hash or nil. The error is
 // ErrWrong or users.ErrBusy.
 func (l *Login) verify(ctx context.Context, h *passwords.Hash, known bool) error {
 	err := l.Verify(ctx, l.Address, l.User, h, known, l.Password)
@@ -140,7 +140,7 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 			continue
 		}
 		among := len(list) - i
-		if m.kind == ofCluster { // it takes time only for its own users, and then no other source is asked
+		if m.kind == ofCluster { // the cluster is slow only for its own users, and then no other source is asked
 			among = 1
 		}
 		limited, cancel := shareDeadline(ctx, among)

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// sqlTable are the keys of sources that are asked in SQL.
+// sqlTable has the settings of sources that are asked in SQL.
 type sqlTable struct {
 	Common
 	Server
@@ -47,10 +47,10 @@ type dialect struct {
 // sqlDatabase is asked with the operator's queries.
 type sqlDatabase struct {
 	*dialect
-	db        func() *sql.DB // opens it the first time
+	db        func() *sql.DB // opens the database on the first call
 	table     *table
 	users     *query
-	rightsOf  *query // nil: there are none
+	rightsOf  *query // nil if there is no query for rights
 	certified bool   // it is asked about clients with a certificate
 }
 

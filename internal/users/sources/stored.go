@@ -35,7 +35,7 @@ type stored struct {
 	database
 	algorithm passwords.Algorithm
 	log       *zap.Logger
-	warn      sync.Once // about weak hashes
+	warn      sync.Once // warns about weak hashes
 }
 
 // Ask implements Source. A certificate replaces the password.

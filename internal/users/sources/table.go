@@ -20,7 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// types are the types of sources.
+// types has each kind of source, by the value of the setting type.
 var types = map[string]kind{
 	ofCluster:    {newCluster, 0},
 	"http":       {newHTTP, remoteCache},
@@ -35,20 +35,20 @@ var types = map[string]kind{
 // remoteCache is how long the answers of remote sources are cached by default.
 const remoteCache = 5 * time.Minute
 
-// kind is a type of sources.
+// kind says how to open the sources of one type.
 type kind struct {
 	open  func(t *table) (Source, error) // reads the table with decode, and reports mistakes with table.fail
 	cache time.Duration                  // the default cache time; 0 for a source on this machine, which always answers
 }
 
-// Common are the keys that all types of sources have. Their tables embed it.
+// Common has the settings that all types of sources have. Their tables embed it.
 type Common struct {
 	Type        string `toml:"type"`
 	Name        string `toml:"name"`         // in the log, the status and metrics; default: the type
 	Default     string `toml:"default"`      // if no rule matches: "deny", the default, or "allow"
 	Cache       Time   `toml:"cache"`        // how long an answer holds for the same login
 	Timeout     Time   `toml:"timeout"`      // for an answer
-	MaxRequests int    `toml:"max-requests"` // at a time
+	MaxRequests int    `toml:"max-requests"` // concurrent requests
 }
 
 // Time is a duration in a table: a text as in other settings, such as "90s".
