@@ -90,7 +90,7 @@ var ways = []way{
 		n.queue(admin.QueueSettings{})
 		n.publish(2, message("t"))
 	}},
-	{"a queue at its owner's share", loss.ShareFull, loss.Owner{Kind: loss.Queue, Name: "jobs", User: "(operator)"}, 2, func(n *node) {
+	{"a queue at its owner's share", loss.ShareFull, loss.Owner{Kind: loss.Queue, Name: "jobs", User: "(queue jobs)"}, 2, func(n *node) {
 		n.queue(admin.QueueSettings{})
 		n.publish(queuesHold+2, message("t"))
 	}},
