@@ -28,8 +28,9 @@ func (i *instance) secretsDir() string { return filepath.Join(i.options.Dir, pla
 
 // admit, greet and held are for the parts that are made before the bridges.
 func (i *instance) admit(m *replica.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) }
-func (i *instance) greet(clientID string) mqtt.UserProperties        { return i.bridges.Greet(clientID) }
-func (i *instance) held(m *replica.Machine) uint64                   { return i.bridges.Observe(m) }
+
+func (i *instance) greet(clientID string) mqtt.UserProperties { return i.bridges.Greet(clientID) }
+func (i *instance) held(m *replica.Machine) uint64            { return i.bridges.Observe(m) }
 
 // checkBridges checks bridges.toml if there is one, and warns of secrets that this node lacks.
 func (i *instance) checkBridges() error {
