@@ -169,7 +169,9 @@ func TestWhatIsNoLoss(t *testing.T) {
 	n.publish(sessionHolds, message("$to/truck"))
 	sender.Expect("PUBACK 97", message("$to/truck"))
 
-	if got := n.lost(); len(got) > 0 {
+	// The sender has reached its share of the recipient's room, which the node reports as a refusal.
+	want := loss.ShareRefused.Describe()
+	if got := n.lost(); len(got) != 1 || got[0].Reason != want.Name || got[0].Count != 1 || !want.Refusal {
 		t.Errorf("the node reports %+v", got)
 	}
 }
