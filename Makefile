@@ -30,9 +30,13 @@ test: ## the quick tests, which need only Go: under 3 minutes on 2 cores
 	$(GO) test -short -vet=off -p 3 $(QUICK) . ./cmd/... ./foxmqtest ./internal/...
 	@echo 'Left to `make test-system`: most seeds, faults, upgrades, bridges, pages, and all that needs other programs.'
 
+# With the build tag, these also test that planted bugs in consensus are found.
+MUTATED := ./internal/sim ./internal/consensus/... ./cmd/simulate
+
 # Three packages at a time, since those with clusters of real processes wait more than they work, and the longest first.
 test-system: build ## all tests at full depth, with real servers and clients where they are installed: about 12 minutes
-	$(GO) test -p 3 -timeout 20m ./test/chaos ./test/bridges ./internal/node ./internal/sim ./internal/consensus/... ./test/... ./...
+	$(GO) test -p 3 -timeout 20m $$($(GO) list ./test/chaos ./test/bridges ./internal/node ./test/... ./... | grep -vxF "$$($(GO) list $(MUTATED))")
+	$(GO) test -p 3 -timeout 20m -tags mutations $(MUTATED)
 	@sh test/guard/missing.sh
 
 check: ## formatting, vet, lint, the order of imports, the released API, and that it builds for other systems
@@ -41,7 +45,7 @@ check: ## formatting, vet, lint, the order of imports, the released API, and tha
 	GOOS=windows $(GO) vet ./cmd/... ./internal/...
 	GOARCH=386 $(GO) build ./...
 	$(TOOL) golangci-lint run ./...
-	$(GO) test ./test/layers
+	$(GO) test -count=1 ./test/layers
 	$(GO) test ./test/conformance -run '^TestRegister$$'
 	$(GO) mod tidy -diff
 	GO='$(GO)' sh test/guard/api.sh
@@ -68,7 +72,7 @@ test-race: ## the concurrent packages under the race detector
 	$(GO) test -race -short -timeout 15m ./internal/node/... ./internal/broker/... ./internal/gossip/... ./internal/listener/quic ./internal/users
 
 test-long: build ## soaks, 100 kills of one node and 50 of all, many more seeds and graphs, a minute of every fuzzer
-	FOXMQ_LONG=1 $(GO) test -timeout 4h ./...
+	FOXMQ_LONG=1 $(GO) test -timeout 4h -tags mutations ./...
 	$(MAKE) fuzz FUZZTIME=60s
 
 FUZZTIME ?= 60s

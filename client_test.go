@@ -497,7 +497,7 @@ func TestQuietSubscriptionSurvivesARestart(t *testing.T) {
 	}
 	got := make(chan uint64, 100)
 	note := func(_ context.Context, m *foxmq.Delivery) error {
-		got <- m.Place.Index
+		got <- m.Index
 		return nil
 	}
 	s, err := c.Subscribe(kit.Context(t), "alarm", note, foxmq.FromTime(time.Now()))

@@ -90,7 +90,7 @@ func (o *Options) Check(ctx context.Context) error {
 	found, sourcesErr := sources.Load(o.SourcesFile, i.log.Named("sources"))
 	found.Close()
 	_, tokenErr := o.adminToken()
-	return errors.Join(dirErr, sourcesErr, tokenErr, listener.Check(o.listenerConfig(i.log)))
+	return errors.Join(dirErr, sourcesErr, tokenErr, listener.CheckCertificates(o.listenerConfig(i.log)))
 }
 
 // checkDir checks the files of the configuration directory.
@@ -119,7 +119,7 @@ func (i *instance) warnUnreachable(ctx context.Context) {
 		return err
 	}
 	if book, err := addressbook.Load(path); err == nil { // load it again to have the members in the file's order
-		for _, doubt := range book.Doubts(lookup) {
+		for _, doubt := range book.Unreachable(lookup) {
 			i.log.Warn("other nodes cannot reach a member", zap.Error(addressbook.Locate(path, doubt)))
 		}
 	}

@@ -166,7 +166,7 @@ func (i *instance) listen() error {
 // run runs the parts until ctx ends or one fails, and returns when all their goroutines have ended. The broker stops first and disconnects
 // its clients. The other parts stop when the node is drained, or after drainTimeout. If the node is still reading its disk, it has nothing
 // to drain and its clients wait for it, so all parts stop at once.
-func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
+func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group, groupCtx := errgroup.WithContext(context.WithoutCancel(ctx))
 	core, stopCore := context.WithCancel(groupCtx)
 	defer stopCore()
@@ -192,9 +192,9 @@ func (i *instance) run(ctx context.Context, inside *listener.Inside) error {
 	group.Go(func() error { i.server.offloader.Run(front, i.offload); return nil })
 	group.Go(func() error { return i.gossip.run(core) })
 	group.Go(func() error { return i.gossip.updateBook(core) })
-	group.Go(func() error { status.TellMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
+	group.Go(func() error { status.LogMissing(core, i.node, i.backend.MemberList(), i.log); return nil })
 	if i.admin != nil {
-		group.Go(func() error { defer tokens.Leave(i.id.DataDir); return i.admin.Run(core) })
+		group.Go(func() error { defer tokens.RemoveAddr(i.id.DataDir); return i.admin.Run(core) })
 		group.Go(func() error { i.tokens.Run(core); return nil })
 	}
 	i.listeners.Run(core, group)

@@ -96,7 +96,7 @@ func messageOf(p *mqtt.Publish) (m Message, at Place) {
 	}
 	m.Text, m.ContentType, m.ResponseTopic = f.Text, f.ContentType, f.ResponseTopic
 	m.CorrelationData = slices.Clone(f.CorrelationData)
-	at = Place(client.TakePlace(&f))
+	at = Place(client.TakePosition(&f))
 	for name, value := range f.UserProperties.All() {
 		m.Properties = append(m.Properties, Property{name, value})
 	}

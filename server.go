@@ -31,7 +31,7 @@ import (
 type Server struct {
 	options   Options // with defaults filled in; once running, only ports that the system has chosen change
 	log       *zap.Logger
-	inside    *listener.Inside // the program's own connections
+	inside    *listener.Handoff // the program's own connections
 	sources   *sources.Sources
 	createdAt time.Time
 
@@ -54,7 +54,7 @@ func New(o Options) (*Server, error) {
 	if err := o.resolve(); err != nil {
 		return nil, fmt.Errorf("foxmq: %w", err)
 	}
-	s := &Server{options: o, log: logging.Zap(o.Logger), inside: listener.NewInside(), createdAt: time.Now(), changed: make(chan struct{})}
+	s := &Server{options: o, log: logging.Zap(o.Logger), inside: listener.NewHandoff(), createdAt: time.Now(), changed: make(chan struct{})}
 	if o.SourcesFile != "" {
 		var err error
 		if s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources")); err != nil {
@@ -198,7 +198,7 @@ func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.dial(ctx
 // dial connects within the process. If program is not empty, the connection is trusted and needs no login.
 func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
-	switch err := s.inside.Take(ctx, theirs); {
+	switch err := s.inside.Offer(ctx, theirs); {
 	case errors.Is(err, net.ErrClosed):
 		return nil, &dialError{s.failure()}
 	case err != nil:
@@ -259,7 +259,7 @@ func (s *Server) runInstances(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.MaxConnections = listener.Affordable(o.MaxConnections, s.log)
+	o.MaxConnections = listener.ConnectionLimit(o.MaxConnections, s.log)
 	for {
 		i, err := s.open(id)
 		if err == nil {

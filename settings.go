@@ -54,7 +54,7 @@ func (l *limits) Change(values map[string]string) error {
 	if err := config.ChangeLive(&next, values); err != nil {
 		return err
 	}
-	if most := listener.Affordable(next.MaxConnections, zap.NewNop()); most < next.MaxConnections {
+	if most := listener.ConnectionLimit(next.MaxConnections, zap.NewNop()); most < next.MaxConnections {
 		return fmt.Errorf("max-connections: the limit of open files (ulimit -n) leaves room for %d", most)
 	}
 	if err := next.checkConsistency(); err != nil {

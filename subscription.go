@@ -159,7 +159,7 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	case o.NoLocal && o.from != "":
 		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is not for subscriptions that begin in the past")
 	}
-	feed := client.Feed{ID: subscriptionID(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Places: true, From: o.from}
+	feed := client.Feed{ID: subscriptionID(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Positions: true, From: o.from}
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
@@ -266,7 +266,7 @@ func (s *Subscription) deliver(r *client.Received) {
 		}
 		pause := backoff.Next()
 		s.client.log.Warn("handler failed; the message comes again", "filter", s.filter, "topic", r.Topic, "pause", pause, "error", err)
-		if !pace.Sleep(s.ctx, pause) || !r.Stands() {
+		if !pace.Sleep(s.ctx, pause) || !r.StillOwned() {
 			return
 		}
 		if r.QoS == 1 && topic.IsQueue(s.filter) && !topic.IsQueue(r.Topic) { // below machine level 6, $queue/ is an ordinary topic
@@ -292,14 +292,14 @@ func (s *Subscription) call(m *Delivery) (err error) {
 // After a lost connection the subscription resumes where it had read to, however old its last message is. If that part of the stream
 // is no longer kept, it fails or ends with a *GapError. An existing Durable subscription ignores From and resumes where it stopped.
 func From(index uint64) SubscribeOption {
-	return func(o *subscribeOptions) { o.from = client.Place{Index: index}.String() }
+	return func(o *subscribeOptions) { o.from = client.Position{Index: index}.String() }
 }
 
 // After begins the subscription in the past, after the message at a position, such as the last one that the program has handled. The
 // zero Place is before the oldest message that is kept. See From for the details.
 func After(p Place) SubscribeOption {
 	p.Number++
-	return func(o *subscribeOptions) { o.from = client.Place(p).String() }
+	return func(o *subscribeOptions) { o.from = client.Position(p).String() }
 }
 
 // FromTime begins the subscription with the first message that was ordered at this time or later. See From for the details.

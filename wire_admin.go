@@ -126,7 +126,7 @@ func (i *instance) openTokens(cfg *admin.Config) error {
 // saveToken writes the generated token to the data directory, where the foxmq commands find it. A failure, as on a full disk, is only
 // logged.
 func (i *instance) saveToken(s *admin.Server) {
-	if err := tokens.Keep(i.id.DataDir, i.server.token, s.Addr().String()); err != nil {
+	if err := tokens.Save(i.id.DataDir, i.server.token, s.Addr().String()); err != nil {
 		i.log.Error("cannot save the admin token; set one with --admin-token-file", zap.Error(err))
 	}
 }
@@ -142,7 +142,7 @@ func (i *instance) createAdminParts() {
 	i.monitor = status.NewMonitor(i.readStatus, i.backend.Queues, i.log.Named("problems"))
 	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading, Problems: i.problems})
 	i.offload = drain.Node{
-		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: drain.Share(i.members, i.load), Log: i.log.Named("offload"),
+		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: drain.ShareLoad(i.members, i.load), Log: i.log.Named("offload"),
 	}
 }
 
@@ -171,10 +171,10 @@ func (i *instance) readStatus() status.Status {
 	s := status.Status{
 		Version: buildinfo.Version(), Member: i.id.Self, Alone: i.backend.Alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
 		Memory: status.ReadMemory(), Users: i.users.Stats(), Guard: i.guard.Stats(), Doors: i.listeners.Stats(),
-		Store: status.OfStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
+		Store: status.SummarizeStore(i.store.Stats()), QUIC: i.listeners.QUIC(), Sources: i.sources.Status(), History: i.history.Stats(),
 	}
 	s.Ready, s.Reason = i.Ready()
-	s.Bridges, s.Losses = i.bridges.DiscreetStatus(), i.broker.Losses().Snapshot()
+	s.Bridges, s.Losses = i.bridges.RedactedStatus(), i.broker.Losses().Snapshot()
 	if i.admin != nil {
 		s.Admin = i.admin.Stats()
 	}
@@ -187,7 +187,7 @@ func (i *instance) readStatus() status.Status {
 
 // problems returns what is wrong in the whole cluster.
 func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
-	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx).Discreet() }))
+	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx).Redacted() }))
 }
 
 func (i *instance) reading() inspect.Reading {

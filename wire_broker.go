@@ -176,7 +176,7 @@ func (i *instance) newClusterUsers() *replicated.Store {
 
 // keyValueChanged passes a changed key-value pair of the replicated state to the store of cluster users if the key names a user. It
 // reports whether the rights of connected clients may have changed.
-func (i *instance) keyValueChanged(e *replica.Entry) (usersChanged bool) {
+func (i *instance) keyValueChanged(e *replica.KeyValue) (usersChanged bool) {
 	if !strings.HasPrefix(e.Key, replicated.Space) {
 		return false
 	}

@@ -153,7 +153,7 @@ type peers struct {
 }
 
 // SetPeers implements node.Network.
-func (p *peers) Seat(r *node.Roster) node.Transport {
+func (p *peers) SetPeers(r *node.PeerSet) node.Transport {
 	roster := gossip.Roster{Peers: p.id.Locate(r.Peers), Members: r.Members, Handler: r.Node, Server: r}
 	roster.Epoch, roster.Domain = r.Node.Epoch()
 	for i := range roster.Peers {
@@ -161,7 +161,7 @@ func (p *peers) Seat(r *node.Roster) node.Transport {
 			roster.Peers[i].Addr = ""
 		}
 	}
-	view := p.Transport.Seat(roster)
+	view := p.Transport.SetRoster(roster)
 	if len(r.Peers) > 1 && !p.hasPeers() {
 		close(p.firstPeer)
 	}

@@ -144,10 +144,10 @@ func describeHistory(w io.Writer, c *history.Contents) {
 // describeBacklogs prints for each bridge whether the history has its backlog. If not, consequence is appended to the line.
 func describeBacklogs(w io.Writer, c *history.Contents, consequence string) {
 	for _, b := range c.Bridges.All {
-		if !b.Sends || b.Place > c.Index {
+		if !b.Sends || b.Position > c.Index {
 			continue
 		}
-		backlog := history.Range{First: b.Place, Last: c.Index}
+		backlog := history.Range{First: b.Position, Last: c.Index}
 		if missing := c.Missing(backlog); len(missing) > 0 {
 			fmt.Fprintf(w, "left out: backlog of bridge %s, indexes %s%s\n", b.Name, listRanges(missing), consequence)
 		} else {

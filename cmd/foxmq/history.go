@@ -55,7 +55,7 @@ keep their copies. Receipts of other messages stay valid.`,
 
 // parseFrom turns the value of --from into that of the user property foxmq-from. A time without a zone is local.
 func parseFrom(text string, now time.Time) (string, error) {
-	if _, ok := history.ParsePlace(text); ok {
+	if _, ok := history.ParseMessageID(text); ok {
 		return text, nil
 	}
 	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {

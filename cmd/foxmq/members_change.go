@@ -223,7 +223,7 @@ func (c *change) book(present *presentList) (_ *addressbook.Book, keys []*ecdsa.
 	}
 	for i := range c.join {
 		m := &c.join[i]
-		if slot := present.Place(m.Number); m.Addr == "" && slot >= 0 {
+		if slot := present.Slot(m.Number); m.Addr == "" && slot >= 0 {
 			m.Addr = present.Members[slot].Addr
 		}
 		if len(c.publicKeys) > 0 {

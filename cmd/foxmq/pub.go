@@ -68,7 +68,7 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	if err != nil {
 		return err
 	}
-	if link.Options.Places = p.Order; p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
+	if link.Options.Positions = p.Order; p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
 		return usagef("--order needs MQTT 5 and -q 1 or 2, because the place comes with the acknowledgement")
 	}
 	messages, err := p.messages(cmd, args)

@@ -119,7 +119,7 @@ func writePeers(w io.Writer, s *status.Status, highest uint64, indexes map[int]u
 			rtt = formatDelay(p.RTT)
 		}
 		connected := yesNo(p.Connected)
-		if s.SeenAs(p.Member).Unresponsive {
+		if s.PeerView(p.Member).Unresponsive {
 			connected = "unresponsive"
 		}
 		if i := slices.IndexFunc(s.Node.Peers, func(n node.PeerStatus) bool { return n.Member == p.Member }); i >= 0 {
@@ -144,7 +144,7 @@ func unasked(answers []answer) map[int]seenMember {
 		for _, p := range a.status.Peers {
 			known, ok := all[p.Member]
 			if !ok || p.Connected && !known.Connected || p.Connected == known.Connected && p.For < known.For {
-				all[p.Member] = seenMember{p, a.status.SeenAs(p.Member)}
+				all[p.Member] = seenMember{p, a.status.PeerView(p.Member)}
 			}
 		}
 	}

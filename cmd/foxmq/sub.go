@@ -100,7 +100,7 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 // feed returns what to subscribe to.
 func (s *subscription) feed(args []string) (client.Feed, error) {
 	feed := client.Feed{
-		Places: s.printer.Order, Properties: s.connection.Properties.Of("subscribe"), Unsubscribe: s.unsubscribe, Fresh: s.connection.Fresh(),
+		Positions: s.printer.Order, Properties: s.connection.Properties.Of("subscribe"), Unsubscribe: s.unsubscribe, Fresh: s.connection.Fresh(),
 	}
 	all := slices.Concat(s.topics, args)
 	if s.connection.Topic != "" {

@@ -219,7 +219,7 @@ func importUsers(cmd *cobra.Command, node *adminClient, args []string) error {
 // readPasswordFile returns the hashes in a file by user, and how many are weak. If a user has two lines, the last one counts, as in
 // Mosquitto.
 func readPasswordFile(path string) (hashes map[string]string, weak int, err error) {
-	data, err := files.Users.Read(path)
+	data, err := files.UsersLimit.Read(path)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -146,7 +146,7 @@ also about $queue/<name> if the queue's filter matters.`,
 			if a, err = askMay(cmd, node, &q); err != nil {
 				return unchecked(fmt.Errorf("%q is not in %s: %w", q.User, path, err))
 			}
-		case !store.Settles(&q):
+		case !store.CanExplain(&q):
 			if a, err = askMay(cmd, node, &q); err != nil {
 				return unchecked(fmt.Errorf("the queue's filter matters; ask about $queue/<name>/<filter>, or a running node: %w", err))
 			}

@@ -97,9 +97,9 @@ func readNames(cmd *cobra.Command, path string) (names []string, err error) {
 	var data []byte
 	if path == "-" {
 		path = "standard input"
-		data, err = files.Users.ReadAll(path, cmd.InOrStdin())
+		data, err = files.UsersLimit.ReadAll(path, cmd.InOrStdin())
 	} else {
-		data, err = files.Users.Read(path)
+		data, err = files.UsersLimit.Read(path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read names: %w", err)

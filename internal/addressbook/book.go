@@ -165,7 +165,7 @@ var (
 
 // Unreachable returns an error for each member whose address the other members cannot reach. The function lookup must fail for a host
 // name without an address, and is called concurrently. If it is nil, host names are not checked.
-func (b *Book) Doubts(lookup func(host string) error) []error {
+func (b *Book) Unreachable(lookup func(host string) error) []error {
 	oneMachine := !slices.ContainsFunc(b.Members, func(m Member) bool { return !hostOf(m.Addr).IsLoopback() })
 	problems := make([]error, len(b.Members))
 	var lookups sync.WaitGroup

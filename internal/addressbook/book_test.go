@@ -26,7 +26,7 @@ func TestAddressesThatOthersCannotReach(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []int
-		for _, doubt := range book.Doubts(lookup) {
+		for _, doubt := range book.Unreachable(lookup) {
 			if about, ok := errors.AsType[*memberError](doubt); ok {
 				got = append(got, about.index)
 			}

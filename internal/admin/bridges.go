@@ -47,7 +47,7 @@ func (s *Server) bridgeRoutes() []route {
 func (s *Server) listBridges(ctx context.Context, _ *none) (bridge.Overview, error) {
 	list := s.cfg.Bridges.List(ctx)
 	if !seesPayloads(ctx) {
-		list = list.Discreet()
+		list = list.Redacted()
 	}
 	return list, nil
 }
@@ -85,7 +85,7 @@ func (s *Server) skipBridge(ctx context.Context, in *bridgeSkip) (bridge.Loss, e
 
 func bridgeError(err error) error {
 	switch {
-	case errors.Is(err, bridge.ErrUnknown), errors.Is(err, bridge.ErrNotAside):
+	case errors.Is(err, bridge.ErrUnknown), errors.Is(err, bridge.ErrNoDeadLetter):
 		return notFound("%v", err)
 	case errors.Is(err, bridge.ErrRemoves), errors.Is(err, bridge.ErrSkip):
 		return conflict("%v", err)

@@ -15,7 +15,7 @@ var ErrNoMessage = refusal(http.StatusNotFound, "NOT_FOUND", "there is no messag
 type History interface {
 	Kept() Kept
 	// Erase erases a message's payload on all nodes. It returns when that is ordered.
-	Erase(ctx context.Context, p history.Place) error
+	Erase(ctx context.Context, p history.MessageID) error
 }
 
 // Kept is the answer to GET /v1/stream.
@@ -38,7 +38,7 @@ func (s *Server) historyRoutes() []route {
 }
 
 func (s *Server) erase(ctx context.Context, in *erasure) (none, error) {
-	p, ok := history.ParsePlace(in.Place)
+	p, ok := history.ParseMessageID(in.Place)
 	if !ok || p.Index == 0 {
 		return none{}, badRequest("place: want an index such as 1234 or 1234.1")
 	}

@@ -67,6 +67,6 @@ func (s *Server) drainRoutes() []route {
 				return o.Progress(), nil
 			}),
 		operation("DELETE /v1/drain", tokens.Administrator, "Take clients again",
-			func(context.Context, *none) (none, error) { o.Undo(); return none{}, nil }),
+			func(context.Context, *none) (none, error) { o.Cancel(); return none{}, nil }),
 	)
 }

@@ -201,11 +201,11 @@ func (p *publisher) close() {
 }
 
 // send publishes messages in order, and returns a position or an error for each.
-func (p *publisher) send(ctx context.Context, link func() client.Link, packets ...mqtt.Publish) ([]client.Place, []error) {
+func (p *publisher) send(ctx context.Context, link func() client.Link, packets ...mqtt.Publish) ([]client.Position, []error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
 	through := p.connect(link)
-	sent, places, errs := make([]*client.Sent, len(packets)), make([]client.Place, len(packets)), make([]error, len(packets))
+	sent, places, errs := make([]*client.Sent, len(packets)), make([]client.Position, len(packets)), make([]error, len(packets))
 	for i := range packets {
 		if errs[i] = ctx.Err(); errs[i] == nil {
 			sent[i], errs[i] = through.Send(ctx, packets[i])

@@ -80,7 +80,7 @@ func (s *Server) refusedRoutes() []route {
 func (s *Server) listRefused(ctx context.Context, q *refusedQuery) (bridge.Refusals, error) {
 	page, err := s.cfg.Bridges.Refusals(cmp.Or(q.Name, "+"), q.Cursor, q.Limit)
 	for i := 0; i < len(page.Data) && !seesPayloads(ctx); i++ {
-		page.Data[i].Reason = bridge.Discreet(page.Data[i].Reason)
+		page.Data[i].Reason = bridge.Redact(page.Data[i].Reason)
 	}
 	return page, err
 }

@@ -56,7 +56,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	if q.Retained {
 		filter.RetainHandling = 0
 	}
-	feed := client.NewSubscriber(s.link(), client.Feed{Filters: []mqtt.Subscription{filter}, Places: true})
+	feed := client.NewSubscriber(s.link(), client.Feed{Filters: []mqtt.Subscription{filter}, Positions: true})
 	defer feed.Close()
 	select {
 	case <-feed.Ready():
@@ -111,7 +111,7 @@ func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscr
 
 func (q *watchQuery) show(p *mqtt.Publish) inspect.Message {
 	f, _ := mqtt.ParseForward(p.Forward) // the decoder has checked the properties
-	at := client.TakePlace(&f)
+	at := client.TakePosition(&f)
 	shown := q.Show(&replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: f.Append(nil), Expiry: p.Expiry, Retain: p.Retain})
 	shown.Index, shown.Time = at.Index, at.Time
 	return shown

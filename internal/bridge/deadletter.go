@@ -86,7 +86,7 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 		l.Message.Topic, l.Time, l.User, l.Event, l.Ending = cmp.Or(r.Event, r.Topic), r.Time.UTC(), r.Username, r.Event, r.Reason
 		l.Node, _ = strconv.Atoi(r.Node) // always a number: appendRecords has formatted it
 		var cmd *replica.Import
-		if cmd, err = o.retain(r.Place.String(), &l); err != nil {
+		if cmd, err = o.retain(r.ID.String(), &l); err != nil {
 			break
 		}
 		commands = append(commands, cmd)

@@ -46,7 +46,7 @@ func TestViewersSeeNoQuotation(t *testing.T) {
 		`ERR unknown command 'PUBLISH', with args beginning with: 'bid' `: "ERR unknown command 'PUBLISH'",
 		"connect: connection refused":                                     "connect: connection refused",
 	} {
-		if got := Discreet(text); got != want {
+		if got := Redact(text); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -47,9 +47,9 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 		limits := replica.DefaultLimits
 		limits.RetainedBytes = 64 << 10
 		c := &cramped{machine: replica.New(1, limits), header: replica.Header{Incarnation: 1}}
-		c.machine.Trust(func(*event.Word) bool { return true })
+		c.machine.Trust(func(*event.LevelPromise) bool { return true })
 		spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "#" }], mqtt.url = "mqtt://localhost" }]`}
-		_, _ = c.Order(t.Context(), fair.Key{}, &replica.Rise{Level: at, Words: []event.Word{{Level: at}}},
+		_, _ = c.Order(t.Context(), fair.Key{}, &replica.Rise{Level: at, Promises: []event.LevelPromise{{Level: at}}},
 			&replica.SetBridges{Specs: []replica.BridgeSpec{spec}}, &replica.SteerBridge{Name: "b"})
 		b := &Bridges{cfg: Config{Cluster: "c", Stream: c, Node: c, Losses: &loss.Ledger{}, Log: zap.NewNop()}}
 		b.view.Store(c.machine.Bridges())

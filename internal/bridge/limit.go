@@ -48,7 +48,7 @@ func (b *Bridges) backlog(s *replica.Bridge) int64 {
 	if !s.Sends {
 		return 0
 	}
-	return b.cfg.History.Bytes(s.Place)
+	return b.cfg.History.Bytes(s.Position)
 }
 
 // watchBacklog enforces the limit and logs losses. Every node does that, since a bridge may have no owner.
@@ -80,18 +80,18 @@ func (r *runner) watchBacklog(ctx context.Context) {
 func (r *runner) watchGaps(ctx context.Context) {
 	for r.spec.Sends && pace.Sleep(ctx, time.Second) {
 		s := r.state()
-		to := r.available(s.Place)
-		if s.Term != 0 || to == s.Place {
+		to := r.available(s.Position)
+		if s.Term != 0 || to == s.Position {
 			continue
 		}
 		answers, silent := r.bridges.status.All(ctx, &struct{}{})
 		for _, a := range answers {
 			theirs := find(a.Value, s.Name)
-			if to = min(to, theirs.Available); theirs.Place != s.Place {
+			if to = min(to, theirs.Available); theirs.Place != s.Position {
 				to = 0
 			}
 		}
-		if len(silent) == 0 && to > s.Place {
+		if len(silent) == 0 && to > s.Position {
 			r.steer(ctx, replica.SteerBridge{Action: replica.Skip, Index: to, Cause: replica.Gone})
 		}
 	}

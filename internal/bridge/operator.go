@@ -124,10 +124,10 @@ func (b *Bridges) Skip(ctx context.Context, name string, to uint64) (Loss, error
 	outcome, err := b.order(ctx, &replica.SteerBridge{Name: name, Action: replica.Skip, Index: to, Cause: replica.ByOperator})
 	after := b.state(name)
 	if err != nil || outcome != replica.Applied || after.Lost == 0 {
-		return Loss{}, cmp.Or(err, fmt.Errorf("%w: the bridge is already at index %d", ErrSkip, after.Place))
+		return Loss{}, cmp.Or(err, fmt.Errorf("%w: the bridge is already at index %d", ErrSkip, after.Position))
 	}
 	loss := lossOf(after.Losses[len(after.Losses)-1])
-	loss.First = max(loss.First, s.Place)
+	loss.First = max(loss.First, s.Position)
 	return loss, nil
 }
 

@@ -55,7 +55,7 @@ func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
 	retry := pace.Backoff{Min: r.plan.RetryMin.Duration(), Max: r.plan.RetryMax.Duration(), Jitter: retryJitter}
 	o := &owner{
 		runner: r, term: s.Term, client: replica.BridgeClient(s.Name), lease: cmp.Or(r.cfg.NodeTimeout/2, defaultLease),
-		window: newWindow(s.Place, retry, r.plan.Traits.Commits), redial: retry, batchSize: *r.plan.BatchSize,
+		window: newWindow(s.Position, retry, r.plan.Traits.Commits), redial: retry, batchSize: *r.plan.BatchSize,
 		partial: partialProblems{causes: map[string]string{}},
 	}
 	o.renewed.Store(&claimed)
@@ -96,9 +96,9 @@ func (o *owner) renew(ctx context.Context) error {
 		if s.Term != o.term {
 			return errDeposed
 		}
-		o.window.skip(connector.Place{Index: s.Place})
+		o.window.skip(connector.RecordID{Index: s.Position})
 		position, finished := o.window.progress()
-		moved := position > s.Place && (finished > reported || o.farApart(s.Place, position))
+		moved := position > s.Position && (finished > reported || o.farApart(s.Position, position))
 		if now := time.Now(); moved || now.Sub(*o.renewed.Load()) > o.lease/4 {
 			if reported = finished; o.steer(ctx, replica.SteerBridge{Action: replica.Advance, Term: o.term, Index: position}) {
 				o.renewed.Store(&now)

@@ -108,7 +108,7 @@ func (o *owner) ReportLoss(subject string, count uint64) {
 
 // Redact cuts a problem or a reason off where a quotation begins, for callers who may not see payloads: the remote system may quote a
 // message in its answer. Redis begins its quotation with "with args beginning with".
-func Discreet(text string) string {
+func Redact(text string) string {
 	for _, quotation := range []string{`"`, "with args beginning with"} {
 		if before, _, found := strings.Cut(text, quotation); found {
 			text = strings.TrimRight(before, ":, ")
@@ -118,21 +118,21 @@ func Discreet(text string) string {
 }
 
 // RedactedStatus returns Status with the remote system's texts redacted.
-func (b *Bridges) DiscreetStatus() []Status {
+func (b *Bridges) RedactedStatus() []Status {
 	all := b.Status()
 	for i := range all {
 		if s := &all[i]; s.Running {
-			s.Problem, s.LastRefusal = Discreet(s.Problem), Discreet(s.LastRefusal)
+			s.Problem, s.LastRefusal = Redact(s.Problem), Redact(s.LastRefusal)
 		}
 	}
 	return all
 }
 
 // Redacted redacts the remote systems' texts in place, and returns the overview.
-func (o Overview) Discreet() Overview {
+func (o Overview) Redacted() Overview {
 	for i := range o.Bridges {
 		b := &o.Bridges[i]
-		b.Problem, b.LastRefusal = Discreet(b.Problem), Discreet(b.LastRefusal)
+		b.Problem, b.LastRefusal = Redact(b.Problem), Redact(b.LastRefusal)
 	}
 	return o
 }

@@ -51,8 +51,8 @@ func (o *owner) read(ctx context.Context) error {
 			return errChanged
 		case err == nil:
 			o.window.add(records, next)
-		case s.Place > from:
-			o.window.skip(connector.Place{Index: s.Place})
+		case s.Position > from:
+			o.window.skip(connector.RecordID{Index: s.Position})
 		case ctx.Err() == nil:
 			return fmt.Errorf("read the stream: %w", err)
 		}
@@ -128,12 +128,12 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 			continue
 		}
 		r := &connector.Record{
-			Place: connector.Place{Index: index, Number: item.Number, Event: e.Event}, Time: time.Unix(0, at),
+			ID: connector.RecordID{Index: index, Number: item.Number, Event: e.Event}, Time: time.Unix(0, at),
 			Key: item.ClientID, Node: strconv.Itoa(item.Node), ClientID: item.ClientID, Username: item.User,
 		}
 		if rule == nil {
 			event := clientEvents[item.Kind]
-			r.Event, r.Reason, r.Place.Number = event.name, event.reason, uint32(len(e.Items)+i) // above the numbers of messages
+			r.Event, r.Reason, r.ID.Number = event.name, event.reason, uint32(len(e.Items)+i) // above the numbers of messages
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = toConnector(history.Message(item))
@@ -146,7 +146,7 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 		}
 		records = append(records, r)
 	}
-	slices.SortFunc(records[first:], func(a, b *connector.Record) int { return cmp.Compare(a.Place.Number, b.Place.Number) })
+	slices.SortFunc(records[first:], func(a, b *connector.Record) int { return cmp.Compare(a.ID.Number, b.ID.Number) })
 	return records
 }
 

@@ -21,8 +21,8 @@ import (
 
 // Errors of Resend.
 var (
-	ErrResendLevel = errors.New("sending again needs machine level 7; `foxmq level` says which nodes hold the cluster back")
-	ErrNotAside    = errors.New("no such message is set aside; `foxmq bridge refused list` has their IDs")
+	ErrResendLevel  = errors.New("sending again needs machine level 7; `foxmq level` says which nodes hold the cluster back")
+	ErrNoDeadLetter = errors.New("no such message is set aside; `foxmq bridge refused list` has their IDs")
 )
 
 // Resent says what has become of messages that were to be sent again.
@@ -49,7 +49,7 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 	case current < level.Shares:
 		return done, ErrResendLevel
 	case found == nil && (id != "+" || b.state(name).Name == ""):
-		return done, ErrNotAside
+		return done, ErrNoDeadLetter
 	}
 	slices.SortFunc(found, func(a, b replica.Retained) int { return cmp.Compare(a.Index, b.Index) })
 	var commands []replica.Command
@@ -94,7 +94,7 @@ func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog in
 	expired := l.Message.HasExpiry && !l.Time.IsZero() && time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
 	return cmp.Or(
 		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil, "no rule of the bridge sends it"),
-		connector.Want(!b.cfg.History.Erased(history.Place{Index: record.Index, Number: record.Number}), "it was erased"),
+		connector.Want(!b.cfg.History.Erased(history.MessageID{Index: record.Index, Number: record.Number}), "it was erased"),
 		connector.Want(!expired || p.MQTT == nil && !p.Traits.Replies, "it has expired"),
 		connector.Want(backlog < p.Limit.Bytes()/2, "the backlog is at half of its limit; try again when it is smaller"),
 	)

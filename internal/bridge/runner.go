@@ -78,7 +78,7 @@ func (r *runner) run(ctx, alive context.Context) {
 
 // checkFit returns why this node cannot run the bridge, or nil.
 func (r *runner) checkFit() error {
-	if s := r.state(); s.Sends && !r.cfg.History.Has(s.Place) && r.state().Place == s.Place {
+	if s := r.state(); s.Sends && !r.cfg.History.Has(s.Position) && r.state().Position == s.Position {
 		return errNoStream
 	}
 	_, err := r.plan.Load(r.cfg.Cluster, r.cfg.SecretsDir, nil)
@@ -108,13 +108,13 @@ func (r *runner) claimDelay() time.Duration {
 // claim tries to take the bridge, and runs it for a term if that succeeds.
 func (r *runner) claim(ctx, alive context.Context) {
 	s, submitted := r.state(), time.Now()
-	if s.Term != 0 || r.checkFit() != nil || !r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Place}) {
+	if s.Term != 0 || r.checkFit() != nil || !r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Position}) {
 		return
 	}
 	if s = r.state(); !s.OwnedBy(r.cfg.Members.Self()) || s.Config != r.spec.Config {
 		return
 	}
-	r.log.Info("this node runs the bridge", zap.Uint64("place", s.Place))
+	r.log.Info("this node runs the bridge", zap.Uint64("place", s.Position))
 	o := r.newOwner(s, submitted)
 	r.owner.Store(o)
 	err := o.run(ctx, alive)

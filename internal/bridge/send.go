@@ -30,7 +30,7 @@ func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error 
 			pace.Sleep(ctx, min(tick, left))
 			continue
 		}
-		o.window.skip(connector.Place{Index: s.Place})
+		o.window.skip(connector.RecordID{Index: s.Position})
 		if err := o.sendProbe(finishing, conn); err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func (o *owner) delayIfAsked(err error) {
 
 // resume skips what the remote system has committed, if that record is in this node's stream. The index alone does not prove that: indexes
 // are reused after a restore, or after all machines have lost power.
-func (o *owner) resume(committed connector.Place) {
+func (o *owner) resume(committed connector.RecordID) {
 	if e, err := o.cfg.History.Entry(committed.Index); err == nil && e.Event == committed.Event {
 		committed.Number++
 		o.window.skip(committed)
@@ -82,7 +82,7 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 	open, connErr := -1, err // open is the first record that a connection failure has left without an outcome
 	for i, at := range inBatch {
 		o.delayIfAsked(answers[i])
-		if open < 0 && !connector.Settled(answers[i]) && (err != nil || unanswered(answers[i])) {
+		if open < 0 && !connector.Finished(answers[i]) && (err != nil || unanswered(answers[i])) {
 			open, connErr = at, cmp.Or(err, answers[i])
 		}
 		switch outcomes[at] = answers[i]; {
@@ -125,7 +125,7 @@ func (o *owner) sendable(batch []*connector.Record) (records []connector.Record,
 	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
 		r := *batch[i]
-		if o.committed.has(&r) || o.cfg.History.Erased(history.Place{Index: r.Place.Index, Number: r.Place.Number}) { // erased since it was read
+		if o.committed.has(&r) || o.cfg.History.Erased(history.MessageID{Index: r.ID.Index, Number: r.ID.Number}) { // erased since it was read
 			continue
 		}
 		if r.HasExpiry {
@@ -143,14 +143,14 @@ func (o *owner) sendable(batch []*connector.Record) (records []connector.Record,
 }
 
 // targetPositions has the last committed record of each target that was written to while an earlier record was still waiting.
-type targetPositions map[string]connector.Place
+type targetPositions map[string]connector.RecordID
 
 // loadTargetPositions returns a connection's positions per target, without those that are not in this node's stream.
 func (o *owner) loadTargetPositions(conn connector.Conn) (positions targetPositions) {
-	if committer, ok := conn.(connector.Passer); ok {
-		positions = committer.Ahead()
+	if committer, ok := conn.(connector.PartialCommitter); ok {
+		positions = committer.TargetPositions()
 	}
-	maps.DeleteFunc(positions, func(_ string, p connector.Place) bool {
+	maps.DeleteFunc(positions, func(_ string, p connector.RecordID) bool {
 		e, err := o.cfg.History.Entry(p.Index)
 		return err != nil || e.Event != p.Event
 	})
@@ -160,21 +160,21 @@ func (o *owner) loadTargetPositions(conn connector.Conn) (positions targetPositi
 // has reports whether the remote system has already committed the record.
 func (a targetPositions) has(r *connector.Record) bool {
 	last, ok := a[r.Target]
-	return ok && !before(last, r.Place)
+	return ok && !before(last, r.ID)
 }
 
 // commitPosition returns the position to commit with a batch: its last record, or zero if an earlier record waits outside the batch.
-func (w *window) commitPosition(batch []connector.Record) (last connector.Place) {
+func (w *window) commitPosition(batch []connector.Record) (last connector.RecordID) {
 	for i := range batch {
-		if before(last, batch[i].Place) {
-			last = batch[i].Place
+		if before(last, batch[i].ID) {
+			last = batch[i].ID
 		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, l := range w.lanes {
-		if len(l.records) > 0 && before(l.records[0].Place, last) {
-			return connector.Place{}
+		if len(l.records) > 0 && before(l.records[0].ID, last) {
+			return connector.RecordID{}
 		}
 	}
 	return last
@@ -183,7 +183,7 @@ func (w *window) commitPosition(batch []connector.Record) (last connector.Place)
 // blocksBridge reports whether a failing record is about to stop the whole bridge. Later records have been delivered, but the bridge's
 // position cannot move past this one, so the window or the backlog is filling up.
 func (o *owner) blocksBridge(r *connector.Record) bool {
-	if last := o.health.last; !o.plan.Traits.Commits || last == nil || !before(r.Place, last.Place) {
+	if last := o.health.last; !o.plan.Traits.Commits || last == nil || !before(r.ID, last.ID) {
 		return false
 	}
 	return o.window.stalled() || o.bridges.backlog(o.state()) > o.plan.Limit.Bytes()/2

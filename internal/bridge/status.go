@@ -38,7 +38,7 @@ type Status struct {
 	Oldest      uint64  `json:"oldest"` // the index of the first record that waits; 0: none does
 	LagMessages int     `json:"lag_messages"`
 	LagSeconds  float64 `json:"lag_seconds"`
-	Aside       int     `json:"set_aside"`
+	DeadLetters int     `json:"set_aside"`
 	LastRefusal string  `json:"last_refusal,omitempty"`
 }
 
@@ -54,8 +54,8 @@ func (b *Bridges) Status() []Status {
 func (r *runner) status() Status {
 	state := r.state()
 	s := Status{
-		Name: r.spec.Name, Owned: state.Term != 0, Paused: state.Paused, Place: state.Place, Lost: state.Lost,
-		Available: r.available(state.Place), Bytes: r.bridges.backlog(state), Refusing: r.refusing.Load(), Problem: r.unfit.get(),
+		Name: r.spec.Name, Owned: state.Term != 0, Paused: state.Paused, Place: state.Position, Lost: state.Lost,
+		Available: r.available(state.Position), Bytes: r.bridges.backlog(state), Refusing: r.refusing.Load(), Problem: r.unfit.get(),
 		Sent: r.sent.Load(), Received: r.received.Load(), Retried: r.retried.Load(), Refused: r.refused.Load(), Expired: r.expired.Load(),
 	}
 	if s.Unfit = s.Problem != ""; r.plan != nil {
@@ -78,10 +78,10 @@ func (o *owner) describe(s *Status) {
 		s.Problem = "the owner's lease has expired, because its commands are not ordered within half of --node-timeout"
 	}
 	s.Running, s.Failing = true, s.Problem != ""
-	s.Aside, s.LastRefusal = o.deadLetters.get()
+	s.DeadLetters, s.LastRefusal = o.deadLetters.get()
 	records, oldest := o.window.lag()
 	if s.LagMessages = records; oldest != nil {
-		s.Oldest, s.LagSeconds = oldest.Place.Index, max(0, time.Since(oldest.Time).Round(time.Millisecond).Seconds())
+		s.Oldest, s.LagSeconds = oldest.ID.Index, max(0, time.Since(oldest.Time).Round(time.Millisecond).Seconds())
 	}
 }
 
@@ -154,7 +154,7 @@ func (b *Bridges) List(ctx context.Context) Overview {
 }
 
 func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status]) Bridge {
-	v := Bridge{Name: state.Name, Place: state.Place, Bytes: b.backlog(state), Skipped: []Loss{}, Unfit: []Unfit{}}
+	v := Bridge{Name: state.Name, Place: state.Position, Bytes: b.backlog(state), Skipped: []Loss{}, Unfit: []Unfit{}}
 	if p, err := spec.Of(&state.BridgeSpec); err == nil {
 		v.Kind, v.Limit = p.Kind, p.Limit.Bytes()
 	}
@@ -168,7 +168,7 @@ func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status])
 		s := find(a.Value, state.Name)
 		v.Sent, v.Received, v.Refusing = v.Sent+s.Sent, v.Received+s.Received, v.Refusing || s.Refusing
 		if state.OwnedBy(a.Node) {
-			v.Problem, v.LagMessages, v.LagSeconds, v.Refused = printable(s.Problem), s.LagMessages, s.LagSeconds, s.Aside
+			v.Problem, v.LagMessages, v.LagSeconds, v.Refused = printable(s.Problem), s.LagMessages, s.LagSeconds, s.DeadLetters
 			v.LastRefusal = printable(s.LastRefusal)
 		} else if s.Unfit {
 			v.Unfit = append(v.Unfit, Unfit{a.Node, printable(s.Problem)})

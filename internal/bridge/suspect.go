@@ -100,7 +100,7 @@ func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 		h.last = nil
 		return nil
 	}
-	outcomes, err := conn.Send(ctx, records, h.last.Place)
+	outcomes, err := conn.Send(ctx, records, h.last.ID)
 	if o.delayIfAsked(outcomes[0]); outcomes[0] == nil {
 		h.healthy, h.last = true, nil
 	}

@@ -46,7 +46,7 @@ func TestFullWindowBlocksOnlyIfItsRecordsWait(t *testing.T) {
 			records = append(records, &connector.Record{Target: target, Message: connector.Message{Payload: payload}})
 		}
 		for i, r := range records {
-			r.Place.Index = uint64(i + 1)
+			r.ID.Index = uint64(i + 1)
 		}
 		o.window.add(records, uint64(len(records)+1))
 		o.window.take(now, 2)

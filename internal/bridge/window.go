@@ -27,7 +27,7 @@ type window struct {
 
 	mu       sync.Mutex
 	next     uint64                            // the first index that has not been read
-	floor    connector.Place                   // records before it are skipped
+	floor    connector.RecordID                // records before it are skipped
 	fresh    container.FIFO[*connector.Record] // read, and in no lane or batch yet
 	lanes    map[string]*lane                  // by key; their records precede the fresh ones
 	flight   []*connector.Record               // the batch that is being sent
@@ -55,7 +55,7 @@ func sizeOf(r *connector.Record) int {
 	return recordOverhead + len(r.Topic) + len(r.Target) + len(r.ClientID) + len(r.Username) + len(r.Properties) + len(r.Payload)
 }
 
-func before(a, b connector.Place) bool {
+func before(a, b connector.RecordID) bool {
 	return a.Index < b.Index || a.Index == b.Index && a.Number < b.Number
 }
 
@@ -85,8 +85,8 @@ func (w *window) add(records []*connector.Record, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range records {
-		if !before(r.Place, w.floor) {
-			w.beyond.remove(r.Place.Index)
+		if !before(r.ID, w.floor) {
+			w.beyond.remove(r.ID.Index)
 			w.fresh.Push(r)
 			w.count, w.bytes = w.count+1, w.bytes+sizeOf(r)
 		}
@@ -155,7 +155,7 @@ func (w *window) complete(now time.Time, outcomes []error) {
 	returned := map[*lane][]*connector.Record{}
 	for i, r := range w.flight {
 		l := w.lanes[w.key(r)]
-		if outcomes[i] == nil || before(r.Place, w.floor) {
+		if outcomes[i] == nil || before(r.ID, w.floor) {
 			if w.finish(r); l != nil && returned[l] == nil {
 				l.release()
 			}
@@ -193,7 +193,7 @@ func (w *window) finish(r *connector.Record) {
 }
 
 // skip forgets the records before a position.
-func (w *window) skip(to connector.Place) {
+func (w *window) skip(to connector.RecordID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !before(w.floor, to) {
@@ -201,11 +201,11 @@ func (w *window) skip(to connector.Place) {
 	}
 	w.floor, w.next = to, max(w.next, to.Index)
 	w.beyond.trim(w.next)
-	for ; w.fresh.Len() > 0 && before((*w.fresh.First()).Place, to); w.fresh.Pop() {
+	for ; w.fresh.Len() > 0 && before((*w.fresh.First()).ID, to); w.fresh.Pop() {
 		w.finish(*w.fresh.First())
 	}
 	for _, l := range w.lanes {
-		for len(l.records) > 0 && before(l.records[0].Place, to) {
+		for len(l.records) > 0 && before(l.records[0].ID, to) {
 			w.finish(l.records[0])
 			l.records[0], l.records = nil, l.records[1:]
 			l.release()
@@ -218,7 +218,7 @@ func (w *window) skip(to connector.Place) {
 func (w *window) oldest() (first *connector.Record) {
 	consider := func(records ...*connector.Record) {
 		for _, r := range records {
-			if first == nil || r.Place.Index < first.Place.Index {
+			if first == nil || r.ID.Index < first.ID.Index {
 				first = r
 			}
 		}
@@ -238,7 +238,7 @@ func (w *window) progress() (position, finished uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if r := w.oldest(); r != nil {
-		return r.Place.Index, w.finished
+		return r.ID.Index, w.finished
 	}
 	return w.next, w.finished
 }

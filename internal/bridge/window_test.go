@@ -21,7 +21,7 @@ var (
 )
 
 func record(index uint64, key string) *connector.Record {
-	return &connector.Record{Place: connector.Place{Index: index}, Key: key}
+	return &connector.Record{ID: connector.RecordID{Index: index}, Key: key}
 }
 
 // The model is the list of records that are neither sent nor skipped.
@@ -43,7 +43,7 @@ func TestWindowKeepsOrderAndPlace(t *testing.T) {
 				if outcome == nil {
 					first := slices.IndexFunc(open, func(o *connector.Record) bool { return w.key(o) == w.key(r) })
 					if first < 0 || open[first] != r {
-						t.Fatalf("seed %d: index %d is not the next of its key", seed, r.Place.Index)
+						t.Fatalf("seed %d: index %d is not the next of its key", seed, r.ID.Index)
 					}
 					if outcome = []error{errLater, connector.ErrUnsent, 7: nil}[random.IntN(8)]; outcome == nil {
 						open = slices.Delete(open, first, first+1)
@@ -54,12 +54,12 @@ func TestWindowKeepsOrderAndPlace(t *testing.T) {
 				outcomes = append(outcomes, outcome)
 			}
 			if to := random.Uint64N(next); random.IntN(5) == 0 && step < 100 {
-				w.skip(connector.Place{Index: to})
-				open = slices.DeleteFunc(open, func(r *connector.Record) bool { return r.Place.Index < to })
+				w.skip(connector.RecordID{Index: to})
+				open = slices.DeleteFunc(open, func(r *connector.Record) bool { return r.ID.Index < to })
 			}
 			w.complete(now, outcomes)
 			place, _ := w.progress()
-			if lag, _ := w.lag(); lag != len(open) || place != append(open, record(next, ""))[0].Place.Index || step > 5000 {
+			if lag, _ := w.lag(); lag != len(open) || place != append(open, record(next, ""))[0].ID.Index || step > 5000 {
 				t.Fatalf("seed %d, step %d: place %d and lag %d with %d open", seed, step, place, lag, len(open))
 			}
 		}
@@ -96,7 +96,7 @@ func TestLagCountsEachRecordOnce(t *testing.T) {
 	expect(6)
 	w.add([]*connector.Record{record(2, ""), record(2, "")}, 3)
 	expect(6)
-	w.skip(connector.Place{Index: 5000})
+	w.skip(connector.RecordID{Index: 5000})
 	expect(2)
 	w.add([]*connector.Record{record(5000, ""), record(9000, ""), record(9001, "")}, 9002)
 	expect(3)

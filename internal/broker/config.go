@@ -75,7 +75,7 @@ type Config struct {
 	Log    *zap.Logger // nil logs nothing
 	// Entries is called on the apply goroutine with every key-value entry of the state at the start, and then with each change. It
 	// must not block. If it returns true, the broker calls Broker.UsersChanged after the batch. It may be nil.
-	Entries func(*replica.Entry) (usersChanged bool)
+	Entries func(*replica.KeyValue) (usersChanged bool)
 	// NamesUsers reports whether the state machine's level allows user names in the stream; nil means no.
 	NamesUsers func() bool
 	// Receipts answers requests for receipts; nil refuses them.
@@ -196,7 +196,7 @@ func (c Config) withDefaults() Config {
 		c.Silent = never
 	}
 	if c.Entries == nil {
-		c.Entries = func(*replica.Entry) bool { return false }
+		c.Entries = func(*replica.KeyValue) bool { return false }
 	}
 	c.Watch = cmp.Or[Watch](c.Watch, noWatch{})
 	c.Permissions = cmp.Or[Authorizer](c.Permissions, everythingAllowed{})

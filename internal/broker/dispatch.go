@@ -140,7 +140,7 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 	case replica.Unbanned:
 		d.unbanned(e.Ban)
 	case replica.Changed:
-		d.newUsers = d.broker.config.Entries(e.Entry) || d.newUsers
+		d.newUsers = d.broker.config.Entries(e.KeyValue) || d.newUsers
 	}
 }
 
@@ -313,5 +313,5 @@ func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 // Restored loads the bans and key-value entries of the restored state. The node calls it before Applied.
 func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Bans(d.broker.bans.Put)
-	m.Entries(func(e *replica.Entry) { d.broker.config.Entries(e) })
+	m.Entries(func(e *replica.KeyValue) { d.broker.config.Entries(e) })
 }

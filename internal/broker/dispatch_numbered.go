@@ -20,7 +20,7 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 	if !d.replay {
 		e.Message.applied = now
 	}
-	if c.shouldQueue(&e, effect.Delivery.Place.Index) {
+	if c.shouldQueue(&e, effect.Delivery.Position.Index) {
 		if !e.Free {
 			e.Message.body = d.broker.queued.shareLarge(e.Message.message)
 		}
@@ -46,7 +46,7 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 		}
 		e := d.deliveryEntry(u.Delivery, now)
 		e.Free, e.Again, e.Received = true, u.Number < stored.Offered, u.Received
-		if c.shouldQueue(&e, u.Place.Index) {
+		if c.shouldQueue(&e, u.Position.Index) {
 			traceQueued(&e)
 			entries = append(entries, e)
 		}

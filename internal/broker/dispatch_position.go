@@ -41,7 +41,7 @@ func positionOf(r *replica.Result, deliver *replica.Effect) position {
 }
 
 func positionOfDelivery(d *replica.Delivery) position {
-	return position{d.Place.Index, d.Time + d.Place.Gaps, d.Place.Number}
+	return position{d.Position.Index, d.Time + d.Position.Gaps, d.Position.Number}
 }
 
 // positionOfPublish returns the position of a Publish that was applied. It skips the effects of wills that were due at the same

@@ -15,7 +15,7 @@ import (
 func TestAUserWhoIsGoneByAnEntry(t *testing.T) {
 	town := newTown("alice", "a")
 	config := town.config()
-	config.Entries = func(e *replica.Entry) (usersChanged bool) {
+	config.Entries = func(e *replica.KeyValue) (usersChanged bool) {
 		if len(e.Value) > 0 {
 			return false
 		}

@@ -32,7 +32,7 @@ func wantsProgress(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserPropert
 
 // progressClients maps the clients that get progress messages to the last position that each was sent. Only the apply goroutine
 // uses it. While it is not empty, Broker.sendProgress runs.
-type progressClients map[*client]history.Place
+type progressClients map[*client]history.MessageID
 
 // startProgress lets the client get progress messages if it has asked for them. The subscriptions of the request must be in force.
 func (q *request) startProgress() {
@@ -44,7 +44,7 @@ func (q *request) startProgress() {
 		b.progress = progressClients{}
 		go b.sendProgress(b.config.History.Last())
 	}
-	b.progress[q.client] = history.Place{}
+	b.progress[q.client] = history.MessageID{}
 }
 
 // sendProgress sends progress messages until no client wants them, or the broker stops.
@@ -75,7 +75,7 @@ func (b *Broker) awaitProgress(index uint64) {
 
 // prune removes the clients that have left, and reports whether any remain.
 func (p progressClients) prune() bool {
-	maps.DeleteFunc(p, func(c *client, _ history.Place) bool { return !c.outbox.isConnected() })
+	maps.DeleteFunc(p, func(c *client, _ history.MessageID) bool { return !c.outbox.isConnected() })
 	return len(p) > 0
 }
 
@@ -105,7 +105,7 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 
 // nextPosition returns the position from which the client could resume: all its earlier messages have been queued. It is unknown until each
 // subscription has reached its start, since resuming before that would deliver messages that the client has not asked for.
-func (c *client) nextPosition(m *replica.Machine) (at history.Place, known bool) {
+func (c *client) nextPosition(m *replica.Machine) (at history.MessageID, known bool) {
 	reading := c.routes.reading
 	if c.persistent {
 		reading, _ = m.Reading(c.id)
@@ -114,10 +114,10 @@ func (c *client) nextPosition(m *replica.Machine) (at history.Place, known bool)
 		return at, false
 	}
 	if len(reading) == 0 {
-		return history.Place{Index: m.Index() + 1}, true
+		return history.MessageID{Index: m.Index() + 1}, true
 	}
 	from := slices.MinFunc(reading, func(a, b replica.Behind) int {
 		return cmp.Or(cmp.Compare(a.From.Index, b.From.Index), cmp.Compare(a.From.Number, b.From.Number))
 	}).From
-	return history.Place{Index: from.Index, Number: from.Number}, true
+	return history.MessageID{Index: from.Index, Number: from.Number}, true
 }

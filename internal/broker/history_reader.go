@@ -244,7 +244,7 @@ func (h *historyReader) scan() {
 			h.lag.Scanned++
 			envelope.Topic = item.Topic
 			p := replica.Past{
-				Place: replica.Place{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
+				Position: replica.Position{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
 			}
 			switch _, matches := h.reading.Match(h.client.id, &p); {
 			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now,
@@ -252,7 +252,7 @@ func (h *historyReader) scan() {
 			case !item.Erased:
 				p.Message = history.Message(item)
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
-			case !h.store.Erased(history.Place{Index: index, Number: item.Number}): // earlier settings kept the message out of the history
+			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // earlier settings kept the message out of the history
 				h.failed = &history.GapError{From: index, Next: index + 1}
 			}
 		}

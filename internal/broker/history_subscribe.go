@@ -40,7 +40,7 @@ func parseStart(text string) (*replica.Start, error) {
 	if at, err := time.Parse(time.RFC3339Nano, text); err == nil {
 		return new(startAt(at)), nil
 	}
-	p, ok := history.ParsePlace(text)
+	p, ok := history.ParseMessageID(text)
 	if !ok {
 		return nil, errStart
 	}

@@ -13,7 +13,7 @@ import (
 // (docs/semantics.md, "Losing the quorum").
 type trackedPublish struct {
 	client *client
-	way    *trace.Way // nil if the publish is not traced
+	way    *trace.Timeline // nil if the publish is not traced
 
 	// Guarded by program.mu.
 	hasResult bool
@@ -65,7 +65,7 @@ func (d *dispatcher) deliverUnordered(f *trackedPublish, m *replica.Message) {
 	d.earlyCount++
 	f.serial = d.earlyCount
 	d.localOnly = true
-	d.traced = trace.Publication{Message: m, From: f.client.traced(), Way: f.way}
+	d.traced = trace.Publication{Message: m, From: f.client.traced(), Timeline: f.way}
 	d.deliver(m, f.client.id, position{}, d.broker.elapsed())
 	d.localOnly = false
 	d.wakeAll()

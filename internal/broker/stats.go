@@ -56,7 +56,7 @@ type Stats struct {
 // counters holds the live values of Stats.
 type counters struct {
 	clients, connections atomic.Int64
-	deliveryLatency      histogram.Meter
+	deliveryLatency      histogram.Recorder
 	losses               loss.Ledger
 
 	received, delivered, bytesReceived, bytesSent        atomic.Uint64

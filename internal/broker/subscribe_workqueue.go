@@ -170,7 +170,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		}
 		e := d.deliveryEntry(job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
-		if _, e.Withheld = c.outbox.withholds(&e, job.Place.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
+		if _, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
 			continue // keep a forbidden dead letter assigned until the connection ends; a refusal would assign it again at once
 		}
 		c.outbox.push(&e)

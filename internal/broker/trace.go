@@ -76,7 +76,7 @@ func (d *dispatcher) traceOrdered(r *replica.Result, e *replica.Effect) {
 		p.From = c.traced()
 	}
 	if f := d.tracked; f != nil {
-		p.From, p.Way = f.client.traced(), f.way
+		p.From, p.Timeline = f.client.traced(), f.way
 	}
 	d.traced = p
 	d.broker.config.Tracer.Ordered(&d.traced)

@@ -18,7 +18,7 @@ import (
 func traced(t *testing.T, config broker.Config, script func(k *kit), want ...string) {
 	t.Helper()
 	var g *graph.Recorder
-	g = graph.NewRecorder(0, func() { go g.Turn(consensus.New(consensus.Config{Members: 1}), nil, nil) })
+	g = graph.NewRecorder(0, func() { go g.Record(consensus.New(consensus.Config{Members: 1}), nil, nil) })
 	config.Tracer = trace.New(members.New(members.Config{Numbers: func() []int { return []int{0} }}), g, func() (int, uint64) { return 0, 0 })
 	var got []string
 	play(t, config, func(k *kit) {

@@ -41,7 +41,7 @@ type Options struct {
 	// ManualAck makes the caller acknowledge messages with Ack. Otherwise they are acknowledged when OnMessage returns.
 	ManualAck bool
 	// Positions asks a server in another process for the stream positions of publishes at QoS 1 and 2.
-	Places bool
+	Positions bool
 	// OnUnmatched, if set, is called when the server answers a publish with "no matching subscribers" (0x10), before the publish
 	// completes.
 	OnUnmatched func()
@@ -209,7 +209,7 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	if o.Prepare != nil {
 		o.Prepare(p)
 	}
-	if o.Places {
+	if o.Positions {
 		p.UserProperties = p.UserProperties.Add("foxmq-order", "1")
 	}
 	if _, err := c.conn.Write(p.Append(nil, c.version)); err != nil {

@@ -14,14 +14,14 @@ import (
 
 // Position locates a message in the stream of all messages. It is zero if unknown: a server in another process reports it only with
 // Options.Positions.
-type Place struct {
+type Position struct {
 	Index  uint64
 	Time   time.Time
 	Number uint32 // tells apart messages with the same Index
 }
 
 // String returns the index, followed by a dot and the number unless that is 0.
-func (p Place) String() string {
+func (p Position) String() string {
 	if p.Number == 0 {
 		return strconv.FormatUint(p.Index, 10)
 	}
@@ -29,7 +29,7 @@ func (p Place) String() string {
 }
 
 // TakePosition removes the user properties in which a server sends a message's position, and returns that position, or zero.
-func TakePlace(f *mqtt.Forwarded) (at Place) {
+func TakePosition(f *mqtt.Forwarded) (at Position) {
 	var others mqtt.UserProperties
 	for name, value := range f.UserProperties.All() {
 		switch name {
@@ -98,7 +98,7 @@ func (s *Subscriber) addStart(all mqtt.UserProperties) mqtt.UserProperties {
 		b = bookmark{from: s.feed.From}
 	}
 	f, _ := mqtt.ParseForward(b.properties) // cannot fail: the packet decoder has checked the properties
-	at := TakePlace(&f)
+	at := TakePosition(&f)
 	if !b.again {
 		at.Number++
 	}

@@ -34,9 +34,9 @@ func (c *Client) PublishAsync(topic string, payload []byte, qos byte, done func(
 // Send publishes a packet that the caller has filled in, except for its packet id. It blocks and calls done as PublishAsync does,
 // and does not keep the packet.
 func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
-	var told func(Place, error)
+	var told func(Position, error)
 	if done != nil {
-		told = func(_ Place, err error) { done(err) }
+		told = func(_ Position, err error) { done(err) }
 	}
 	return c.Submit(context.Background(), p, told)
 }
@@ -47,7 +47,7 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 // An in-process connection reports results even after it has ended. On such a connection, done is called when the message is ordered or
 // refused, also at QoS 0. If no result comes, Abandon calls it. For a message on $to/ without a recipient, done gets errNoRecipient and the
 // position.
-func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Place, error)) error {
+func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Position, error)) error {
 	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.version) > int(most) {
 		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge} // the server would close the connection
 	}
@@ -64,7 +64,7 @@ func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Place, e
 }
 
 // submit sends a publish that has its packet id. If held is set, the server already has the message, and only PUBREL is sent.
-func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done func(Place, error)) error {
+func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done func(Position, error)) error {
 	qos, id := p.QoS, p.PacketID // copied, because the caller may reuse p as soon as done is called
 	entered := false
 	c.out.append(ctx, func(b []byte) []byte {
@@ -86,13 +86,13 @@ func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done fu
 		return ErrClosed
 	}
 	if qos == 0 && done != nil && c.results == nil {
-		done(Place{}, nil)
+		done(Position{}, nil)
 	}
 	return nil
 }
 
 // enter registers the callback of a publish that is about to be written. It returns false if the connection has ended.
-func (c *Client) enter(p *mqtt.Publish, held bool, done func(Place, error)) bool {
+func (c *Client) enter(p *mqtt.Publish, held bool, done func(Position, error)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
@@ -112,7 +112,9 @@ func (c *Client) enter(p *mqtt.Publish, held bool, done func(Place, error)) bool
 	c.inflight[p.PacketID] = &pending{qos: p.QoS, held: held}
 	if done != nil {
 		w := c.inflight[p.PacketID]
-		w.done = func(_ mqtt.Packet, err error) { done(TakePlace(&mqtt.Forwarded{UserProperties: w.ackProperties}), err) }
+		w.done = func(_ mqtt.Packet, err error) {
+			done(TakePosition(&mqtt.Forwarded{UserProperties: w.ackProperties}), err)
+		}
 	}
 	return true
 }
@@ -187,7 +189,7 @@ func (c *Client) noteAck(ack *mqtt.Ack) {
 	if ack.Code == mqtt.NoMatchingSubscribers && c.options.OnUnmatched != nil {
 		c.options.OnUnmatched()
 	}
-	if !c.options.Places {
+	if !c.options.Positions {
 		return
 	}
 	c.mu.Lock()
@@ -210,11 +212,11 @@ type results struct {
 	onResult func() // called for each result
 
 	mu    sync.Mutex
-	queue []func(Place, error) // guarded by mu
-	done  int                  // the number of entries at the front of queue that have their result; guarded by mu
+	queue []func(Position, error) // guarded by mu
+	done  int                     // the number of entries at the front of queue that have their result; guarded by mu
 }
 
-func (o *results) push(done func(Place, error)) {
+func (o *results) push(done func(Position, error)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.done > 1024 && o.done > len(o.queue)/2 {
@@ -240,11 +242,11 @@ func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at tim
 	switch {
 	case done == nil:
 	case code.Failed():
-		done(Place{}, &RefusedError{Packet: mqtt.TypePublish, Code: code})
+		done(Position{}, &RefusedError{Packet: mqtt.TypePublish, Code: code})
 	case code == mqtt.NoMatchingSubscribers:
-		done(Place{Index: index, Number: number, Time: at}, errNoRecipient)
+		done(Position{Index: index, Number: number, Time: at}, errNoRecipient)
 	default:
-		done(Place{Index: index, Number: number, Time: at}, nil)
+		done(Position{Index: index, Number: number, Time: at}, nil)
 	}
 }
 
@@ -260,7 +262,7 @@ func (c *Client) Abandon() {
 	o.mu.Unlock()
 	for _, done := range left {
 		if done != nil {
-			done(Place{}, ErrClosed)
+			done(Position{}, ErrClosed)
 		}
 	}
 }

@@ -47,7 +47,7 @@ type Sent struct {
 	held      bool          // the message's PUBREC has arrived
 	done      chan struct{} // closed when position and err are set
 	absent    bool          // the message's recipient does not exist; see NoRecipient
-	position  Place
+	position  Position
 	err       error
 }
 
@@ -130,7 +130,7 @@ func (p *Publisher) Close() {
 func (s *Sent) Done() <-chan struct{} { return s.done }
 
 // Result returns the message's position, or a *RefusedError or ErrUncertain. Call it after Done is closed.
-func (s *Sent) Result() (Place, error) { return s.position, s.err }
+func (s *Sent) Result() (Position, error) { return s.position, s.err }
 
 // NoRecipient reports whether the message was sent to $to/<client id>, and its result says that no such client exists. Only an in-process
 // connection reports this.
@@ -144,14 +144,14 @@ func (s *Sent) NoRecipient() bool {
 }
 
 // Wait waits for the result. If ctx ends first, it returns the error of ctx.
-func (s *Sent) Wait(ctx context.Context) (Place, error) {
+func (s *Sent) Wait(ctx context.Context) (Position, error) {
 	select {
 	case <-s.done:
 	case <-ctx.Done():
 		select {
 		case <-s.done:
 		default:
-			return Place{}, ctx.Err()
+			return Position{}, ctx.Err()
 		}
 	}
 	return s.Result()
@@ -198,7 +198,7 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 		var refused *RefusedError
 		switch {
 		case errors.As(err, &refused), errors.Is(err, ErrUncertain):
-			s.finish(Place{}, err)
+			s.finish(Position{}, err)
 		case err != nil:
 			p.mu.Lock()
 			p.lost = append(p.lost, lost[i:]...)
@@ -234,7 +234,7 @@ func (p *Publisher) end(reason error) {
 		p.last.Abandon()
 	}
 	for _, s := range lost {
-		s.finish(Place{}, ErrUncertain)
+		s.finish(Position{}, ErrUncertain)
 	}
 	p.locals.end(reason)
 }
@@ -253,7 +253,7 @@ func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
 }
 
 // ended handles the result of one attempt to send the message: it schedules another attempt or completes the message.
-func (s *Sent) ended(position Place, err error) {
+func (s *Sent) ended(position Position, err error) {
 	var refused *RefusedError
 	untaken := errors.As(err, &refused) && (refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
 	lost := errors.Is(err, ErrClosed)
@@ -261,7 +261,7 @@ func (s *Sent) ended(position Place, err error) {
 	switch {
 	case (untaken || lost && s.packet.QoS == 1 || s.open) && s.tries < maxTries && s.publisher.keepForResend(s):
 	case untaken || lost:
-		s.finish(Place{}, ErrUncertain)
+		s.finish(Position{}, ErrUncertain)
 	case errors.Is(err, errNoRecipient):
 		s.absent = true
 		s.finish(position, nil)
@@ -281,7 +281,7 @@ func (p *Publisher) keepForResend(s *Sent) bool {
 	return true
 }
 
-func (s *Sent) finish(position Place, err error) {
+func (s *Sent) finish(position Position, err error) {
 	s.position, s.err = position, err
 	s.packet = mqtt.Publish{}
 	close(s.done)

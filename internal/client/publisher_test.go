@@ -79,7 +79,7 @@ func send(t testing.TB, p *client.Publisher, payload string, qos byte) *client.S
 	return s
 }
 
-func result(t testing.TB, s *client.Sent) (client.Place, error) {
+func result(t testing.TB, s *client.Sent) (client.Position, error) {
 	t.Helper()
 	select {
 	case <-s.Done():

@@ -26,7 +26,7 @@ type Feed struct {
 	ID uint32
 	// Positions asks for each message's stream position, in the user properties foxmq-index and foxmq-time. If the server does not support
 	// that, messages come without these properties.
-	Places bool
+	Positions bool
 	// From is where in the history to begin, as a value of the user property foxmq-from. It implies Positions. If it is empty, only new
 	// messages are received.
 	From string
@@ -332,7 +332,7 @@ func (s *Subscriber) dropQueue() {
 }
 
 // StillOwned reports whether this client should still process the message. It is false once another client has taken the session.
-func (r *Received) Stands() bool {
+func (r *Received) StillOwned() bool {
 	s := r.subscriber
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -371,7 +371,7 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	if s.feed.From != "" {
 		p.UserProperties = s.addStart(slices.Clip(p.UserProperties))
 	}
-	if s.feed.Places || s.feed.From != "" {
+	if s.feed.Positions || s.feed.From != "" {
 		p.UserProperties = slices.Clip(p.UserProperties).Add("foxmq-order", "1")
 	}
 	for i := range p.Subscriptions {
@@ -381,7 +381,7 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	}
 	err := c.SubscribeTo(ctx, p)
 	var refused *RefusedError
-	if s.feed.Places && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
+	if s.feed.Positions && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
 		p.UserProperties = s.feed.Properties // the cluster's level does not support positions for persistent sessions yet
 		err = c.SubscribeTo(ctx, p)
 	}

@@ -26,7 +26,7 @@ func TestVariablesThatNothingReads(t *testing.T) {
 		"FOXMQ_WIAT=90=tcp":                 "FOXMQ_WIAT: nothing reads this variable; did you mean FOXMQ_WAIT?",
 	} {
 		got := ""
-		for _, err := range Unread(flags, []string{entry}, "server") {
+		for _, err := range UnknownVariables(flags, []string{entry}, "server") {
 			got += err.Error() + "; " + hint.Of(err)
 		}
 		if got != want {

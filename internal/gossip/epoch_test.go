@@ -13,7 +13,7 @@ func TestOtherEpochsAreNotHeard(t *testing.T) {
 	for _, n := range nodes[:2] {
 		r := n.view.Load().roster
 		r.Epoch, r.Domain = 300, domain
-		n.Seat(r)
+		n.SetRoster(r)
 	}
 	for range 2 {
 		nodes[0].next(t, func(c call) bool { return c.kind == "connected" })

@@ -47,7 +47,7 @@ func (s *role) member() bool { return s.index < s.Members }
 
 // SetRoster replaces the roster, before Run or while it runs. Connections to peers that are in both rosters stay. If the handler
 // changes, the new one is told of those connections, and the old one's methods must no longer block.
-func (t *Transport) Seat(r Roster) *View {
+func (t *Transport) SetRoster(r Roster) *View {
 	t.rosterMu.Lock()
 	defer t.rosterMu.Unlock()
 	old, v := t.view.Load(), &View{roster: r, t: t, peers: make([]*peer, len(r.Peers))}

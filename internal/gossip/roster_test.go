@@ -18,7 +18,7 @@ func TestConnectionsOutliveARoster(t *testing.T) {
 	nodes[1].awaitConnected(t, 0)
 	r, next := n.view.Load().roster, &node{Transport: n.Transport, recorder: newRecorder(), logs: n.logs}
 	r.Peers, r.Members, r.Handler = []membership.Member{r.Peers[3], r.Peers[0], r.Peers[1]}, 2, next.recorder
-	n.Seat(r)
+	n.SetRoster(r)
 	nodes[1].Send(0, &event.Message{Answer: true})
 	nodes[2].awaitDisconnected(t, 0)
 	nodes[3].awaitConnected(t, 0)

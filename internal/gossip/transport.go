@@ -107,7 +107,7 @@ func New(cfg Config) (*Transport, error) {
 		for i := range peers {
 			peers[i].Addr = cfg.Book.Members[i].Addr
 		}
-		t.Seat(Roster{Domain: t.book, Peers: peers, Members: len(peers), Handler: cfg.Handler, Server: cfg.Server})
+		t.SetRoster(Roster{Domain: t.book, Peers: peers, Members: len(peers), Handler: cfg.Handler, Server: cfg.Server})
 	}
 	return t, nil
 }

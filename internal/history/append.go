@@ -68,7 +68,7 @@ func (s *Store) dropIfOtherStream(index uint64, edge merkle.Edge) {
 func (s *Store) Append(m *replica.Machine, r *replica.Result) {
 	for i := range r.Effects {
 		if e := &r.Effects[i]; e.Kind == replica.Changed {
-			s.noteErasure(e.Entry)
+			s.noteErasure(e.KeyValue)
 		}
 	}
 	held := s.cfg.Held(m)

@@ -18,16 +18,16 @@ const (
 )
 
 // Erasure returns the command that erases the payload and properties of a message on all nodes.
-func Erasure(p Place) *replica.Put {
+func Erasure(p MessageID) *replica.Put {
 	return &replica.Put{Key: fmt.Sprintf(erasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
 }
 
 // noteErasure checks whether a key-value pair of the state is an erasure, and if so schedules it for Run.
-func (s *Store) noteErasure(e *replica.Entry) {
+func (s *Store) noteErasure(e *replica.KeyValue) {
 	if !strings.HasPrefix(e.Key, erasureSpace) || len(e.Value) == 0 {
 		return
 	}
-	var p Place
+	var p MessageID
 	if _, err := fmt.Sscanf(e.Key, erasureKey, &p.Index, &p.Number); err != nil || p.Index >= e.Index {
 		return
 	}
@@ -47,7 +47,7 @@ func (s *Store) LastErasure() uint64 {
 }
 
 // Erased reports whether an operator has erased a message.
-func (s *Store) Erased(p Place) bool {
+func (s *Store) Erased(p MessageID) bool {
 	if !s.erasures.Load() {
 		return false
 	}
@@ -59,7 +59,7 @@ func (s *Store) Erased(p Place) bool {
 // redact applies the erasures to an entry, and reports whether that changed it.
 func (s *Store) redact(index uint64, e *leaf.Entry) (changed bool) {
 	for i := range e.Items {
-		if item := &e.Items[i]; item.Kind == leaf.Message && !item.Erased && s.Erased(Place{index, item.Number}) {
+		if item := &e.Items[i]; item.Kind == leaf.Message && !item.Erased && s.Erased(MessageID{index, item.Number}) {
 			item.Erase()
 			changed = true
 		}
@@ -123,5 +123,5 @@ func (s *Store) scrub(index uint64) (Range, error) {
 // Withholds reports whether a message must not be given to clients, because it was erased or its topic is excluded (see LeavesOut). The
 // payload of an excluded topic may still be stored, if a bridge needs it or if it was stored before the topic was excluded.
 func (s *Store) Withholds(index uint64, m *leaf.Item) bool {
-	return m.Erased || s.LeavesOut(m.Topic) || s.Erased(Place{index, m.Number})
+	return m.Erased || s.LeavesOut(m.Topic) || s.Erased(MessageID{index, m.Number})
 }

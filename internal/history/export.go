@@ -41,7 +41,7 @@ func (s *Store) Holds() bool { return s.held.Load() > 0 }
 
 // Write writes the settings, and then the segments up to the state machine's index from the newest to the oldest. It leaves out what
 // this node lacks or cannot prove.
-func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine) error {
+func (x *Export) Write(ctx context.Context, w *codec.BlockWriter, m *replica.Machine) error {
 	from := m.Bridges().Held
 	if x.all != nil {
 		from = 1
@@ -62,7 +62,7 @@ func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine)
 		}
 		index = g.first - 1
 		// The files may still hold payloads that were erased a moment ago, or whose topics have been excluded since.
-		g = t.prove(g, from, func(p Place, item *leaf.Item) {
+		g = t.prove(g, from, func(p MessageID, item *leaf.Item) {
 			if !item.Erased && (s.Erased(p) || !s.serves(m, p, item.Topic)) {
 				item.Erase()
 			}
@@ -75,7 +75,7 @@ func (x *Export) Write(ctx context.Context, w *codec.Writer, m *replica.Machine)
 }
 
 // serves reports whether subscribers or the state machine's bridges can still get a message.
-func (s *Store) serves(m *replica.Machine, p Place, name string) bool {
+func (s *Store) serves(m *replica.Machine, p MessageID, name string) bool {
 	return !s.LeavesOut(name) || p.Index >= m.Bridges().Held && m.Bridged(name)
 }
 

@@ -40,7 +40,7 @@ func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 	withheld := false
 	g, err := theirs.rebuild(Range{first, theirs.last}, func(index uint64, e *leaf.Entry) {
 		for i := range e.Items {
-			if item := &e.Items[i]; needed[item.Topic] && !f.store.Erased(Place{index, item.Number}) {
+			if item := &e.Items[i]; needed[item.Topic] && !f.store.Erased(MessageID{index, item.Number}) {
 				withheld = withheld || item.Erased
 			} else {
 				item.Erase()

@@ -48,7 +48,7 @@ func TestGapsAndDamageAreFilled(t *testing.T) {
 	must(t, os.Remove(filepath.Join(away.cfg.Dir, away.segments[0].file)))
 	must(t, os.Truncate(filepath.Join(away.cfg.Dir, away.segments[2].file), 1000))
 	s.until(3000)
-	s.apply(Erasure(Place{Index: 2000}))
+	s.apply(Erasure(MessageID{Index: 2000}))
 	s.stores[0].flush(true)
 	liar := newStream(t, small)
 	liar.text = "forged"

@@ -35,10 +35,10 @@ func newStream(t *testing.T, configs ...Config) *stream {
 	for _, cfg := range configs {
 		s.open(cfg)
 	}
-	s.m.Trust(func(*event.Word) bool { return true })
+	s.m.Trust(func(*event.LevelPromise) bool { return true })
 	s.apply(&replica.Connect{Connection: 1, ClientID: "c"})
 	s.until(plain - 1)
-	s.apply(&replica.Rise{Level: level.Highest, Words: []event.Word{{Level: level.Highest, Time: at(plain)}}})
+	s.apply(&replica.Rise{Level: level.Highest, Promises: []event.LevelPromise{{Level: level.Highest, Time: at(plain)}}})
 	return s
 }
 

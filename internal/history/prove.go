@@ -90,7 +90,7 @@ func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
 }
 
 // prove returns a copy of the provable part of a segment from the given index on, or nil. Edit may erase messages in the copy.
-func (t *verifier) prove(g *segment, from uint64, edit func(Place, *leaf.Item)) *segment {
+func (t *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Item)) *segment {
 	last, edge := t.reach(g.last)
 	if from = max(from, g.first); from > last || g.inTree() != (edge.Size > 0) {
 		return nil
@@ -101,7 +101,7 @@ func (t *verifier) prove(g *segment, from uint64, edit func(Place, *leaf.Item)) 
 			if item := &e.Items[i]; item.Kind == leaf.Message {
 				// Every cluster orders a few indexes before it has a tree. They are accepted without proof if they hold no message.
 				unproven = unproven || !g.inTree()
-				edit(Place{index, item.Number}, item)
+				edit(MessageID{index, item.Number}, item)
 			}
 		}
 	})

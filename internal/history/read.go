@@ -117,13 +117,13 @@ func (s *Store) Entry(index uint64) (*leaf.Entry, error) {
 }
 
 // MessageID identifies a message in the stream.
-type Place struct {
+type MessageID struct {
 	Index  uint64
 	Number uint32 // the message's number among the messages of that index
 }
 
 // String returns the form that ParseMessageID reads.
-func (p Place) String() string {
+func (p MessageID) String() string {
 	if p.Number == 0 {
 		return strconv.FormatUint(p.Index, 10)
 	}
@@ -131,18 +131,18 @@ func (p Place) String() string {
 }
 
 // ParseMessageID parses INDEX or INDEX.NUMBER.
-func ParsePlace(text string) (p Place, ok bool) {
+func ParseMessageID(text string) (p MessageID, ok bool) {
 	whole, part, dotted := strings.Cut(text, ".")
 	index, err := strconv.ParseUint(whole, 10, 63)
 	var number uint64
 	if dotted && err == nil {
 		number, err = strconv.ParseUint(part, 10, 32)
 	}
-	return Place{index, uint32(number)}, err == nil
+	return MessageID{index, uint32(number)}, err == nil
 }
 
 // MayExist reports whether the message may exist. It returns true if this node lacks the index and so cannot tell.
-func (s *Store) MayExist(p Place) bool {
+func (s *Store) MayExist(p MessageID) bool {
 	e, err := s.Entry(p.Index)
 	if err != nil {
 		return !errors.Is(err, ErrNotYet)

@@ -119,7 +119,7 @@ func (r *Restore) keep(s *Store, from uint64) error {
 // erased, even if the backup is older than the erasure.
 func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	gone, erased := r.erasedOnDisk(g), map[uint64]bool{}
-	made := r.verifier.prove(g, from, func(p Place, item *leaf.Item) {
+	made := r.verifier.prove(g, from, func(p MessageID, item *leaf.Item) {
 		content, found := gone[p]
 		if !found || item.Erased && r.old.LeavesOut(item.Topic) {
 			return
@@ -145,8 +145,8 @@ func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 
 // erasedOnDisk returns the hashes of the payloads in a segment's range that the old history lacks although its settings keep them. An
 // operator must have erased these.
-func (r *Restore) erasedOnDisk(g *segment) map[Place]merkle.Hash {
-	gone := map[Place]merkle.Hash{}
+func (r *Restore) erasedOnDisk(g *segment) map[MessageID]merkle.Hash {
+	gone := map[MessageID]merkle.Hash{}
 	var e leaf.Entry
 	for _, stored := range r.old.segments[r.old.search(g.first):] {
 		old := *stored
@@ -159,7 +159,7 @@ func (r *Restore) erasedOnDisk(g *segment) map[Place]merkle.Hash {
 		for c := old.seek(old.first); c.next(&e); {
 			for i := range e.Items {
 				item := &e.Items[i]
-				if p := (Place{c.index - 1, item.Number}); item.Erased && r.old.serves(r.machine, p, item.Topic) {
+				if p := (MessageID{c.index - 1, item.Number}); item.Erased && r.old.serves(r.machine, p, item.Topic) {
 					gone[p] = item.Content
 				}
 			}

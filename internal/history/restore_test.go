@@ -37,7 +37,7 @@ func saved(t *testing.T, s *Store) string {
 func exported(t *testing.T, x *Export, m *replica.Machine) []byte {
 	defer x.Close()
 	var file bytes.Buffer
-	must(t, x.Write(t.Context(), codec.NewWriter(&file), m))
+	must(t, x.Write(t.Context(), codec.NewBlockWriter(&file), m))
 	return file.Bytes()
 }
 
@@ -127,8 +127,8 @@ func TestExport(t *testing.T) {
 	s.until(1200)
 	s.apply(bridgeFor("t/1"))
 	s.until(2500)
-	s.apply(Erasure(Place{Index: 2000})) // nothing scrubs the segment
-	from.cfg.Except = []string{"t/1"}    // as after a start with another setting
+	s.apply(Erasure(MessageID{Index: 2000})) // nothing scrubs the segment
+	from.cfg.Except = []string{"t/1"}        // as after a start with another setting
 	m := s.outline()
 
 	backlog := exported(t, from.Export(nil), m)
@@ -169,10 +169,10 @@ func TestLaterErasureOutlivesRestore(t *testing.T) {
 	s := newStream(t, small)
 	from := s.stores[0]
 	s.until(1000)
-	s.apply(Erasure(Place{Index: 50}))
+	s.apply(Erasure(MessageID{Index: 50}))
 	m := s.outline()
 	all := exported(t, from.Export(&Settings{Keep: "1h"}), m)
-	s.apply(Erasure(Place{Index: 100}))
+	s.apply(Erasure(MessageID{Index: 100}))
 	for _, export := range [][]byte{all, nil} {
 		store, c := restored(t, m, export, saved(t, from))
 		if data := stored(t, store); bytes.Contains(data, s.payload(100)) || !bytes.Contains(data, s.payload(101)) || !slices.Equal(c.Erased, []uint64{100}) {

@@ -92,7 +92,7 @@ type Store struct {
 	floor    uint64     // the highest index that was removed because of a limit
 	diskLow  bool       // the disk is nearly full
 	fetches  bool       // there is a Filler
-	erased   map[Place]bool
+	erased   map[MessageID]bool
 	erasing  []uint64      // indexes whose segments may still have erased payloads
 	changed  chan struct{} // closed at the next change; nil: nobody waits
 	counts   Stats
@@ -101,7 +101,7 @@ type Store struct {
 // Open opens a history. Files that cannot be used are logged and treated as missing, since a damaged history must not stop a node.
 func Open(cfg Config) *Store {
 	cfg.defaults()
-	s := &Store{cfg: cfg, work: pace.NewSignal(), syncs: make(chan chan struct{}), erased: map[Place]bool{}}
+	s := &Store{cfg: cfg, work: pace.NewSignal(), syncs: make(chan chan struct{}), erased: map[MessageID]bool{}}
 	s.scan()
 	return s
 }

@@ -149,8 +149,8 @@ func TestErasedAndLeftOut(t *testing.T) {
 	}
 	down := s.stores[1]
 	s.stores = s.stores[:1]
-	s.apply(Erasure(Place{Index: 100}))
-	s.apply(Erasure(Place{Index: 1200}))
+	s.apply(Erasure(MessageID{Index: 100}))
+	s.apply(Erasure(MessageID{Index: 1200}))
 	if erased := s.expect(s.stores[0], 1); erased != 599+2 {
 		t.Errorf("%d messages have no payload", erased)
 	}

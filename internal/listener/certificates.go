@@ -103,7 +103,7 @@ func (c *Certificates) Reload() { c.watcher.Reload() }
 // poll reports whether a file has changed or disappeared since the last call.
 func (c *Certificates) poll() (changed bool) {
 	for _, file := range c.files {
-		one, _ := file.Look()
+		one, _ := file.Poll()
 		changed = changed || one
 	}
 	return changed

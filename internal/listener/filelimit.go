@@ -15,7 +15,7 @@ const (
 
 // ConnectionLimit lowers the wanted number of connections to what the limit of open files allows. Go has already raised that limit as
 // far as the system permits.
-func Affordable(wanted int, log *zap.Logger) int {
+func ConnectionLimit(wanted int, log *zap.Logger) int {
 	files, bounded := fileLimit()
 	if !bounded {
 		return wanted

@@ -11,7 +11,7 @@ func TestConnectionsLeaveFilesForTheNode(t *testing.T) {
 }
 
 func TestAFewConnectionsAreAffordable(t *testing.T) {
-	if got := Affordable(1, nil); got != 1 {
+	if got := ConnectionLimit(1, nil); got != 1 {
 		t.Errorf("got %d", got)
 	}
 }

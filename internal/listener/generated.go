@@ -127,7 +127,7 @@ func publish(path string, certificates [][]byte, log *zap.Logger) {
 	for _, der := range certificates {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
-	if present, err := files.Settings.ReadBytes(path); err == nil && bytes.Equal(present, text) {
+	if present, err := files.SettingsLimit.ReadBytes(path); err == nil && bytes.Equal(present, text) {
 		return
 	}
 	if err := files.Write(files.File{Path: path, Data: text, Mode: 0o644}); err != nil {
@@ -243,7 +243,7 @@ func loadSelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap
 
 // readCertificate returns the DER of the certificate in a file, or nil.
 func readCertificate(path string) []byte {
-	data, err := files.Settings.ReadBytes(path)
+	data, err := files.SettingsLimit.ReadBytes(path)
 	if err != nil {
 		return nil
 	}

@@ -9,20 +9,20 @@ import (
 
 // Handoff passes connections that the embedding program makes or accepts to the node's present broker. While no broker runs, as
 // during a restart of the node, the connections wait.
-type Inside struct {
+type Handoff struct {
 	conns chan net.Conn
 	done  chan struct{}
 	once  sync.Once
 }
 
 // NewHandoff returns a Handoff without a listener.
-func NewInside() *Inside { return &Inside{conns: make(chan net.Conn), done: make(chan struct{})} }
+func NewHandoff() *Handoff { return &Handoff{conns: make(chan net.Conn), done: make(chan struct{})} }
 
 // Close makes waiting and future calls of Offer fail, and ends Serve.
-func (i *Inside) Close() { i.once.Do(func() { close(i.done) }) }
+func (i *Handoff) Close() { i.once.Do(func() { close(i.done) }) }
 
 // Offer waits until a listener has accepted the connection. After an error the connection is closed.
-func (i *Inside) Take(ctx context.Context, conn net.Conn) error {
+func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 	var err error
 	select {
 	case i.conns <- conn:
@@ -38,7 +38,7 @@ func (i *Inside) Take(ctx context.Context, conn net.Conn) error {
 
 // Serve offers every connection that l accepts, until l fails or the Handoff is closed. It returns nil if the Handoff was closed, and
 // always closes l.
-func (i *Inside) Serve(l net.Listener) error {
+func (i *Handoff) Serve(l net.Listener) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer l.Close()
@@ -52,7 +52,7 @@ func (i *Inside) Serve(l net.Listener) error {
 	for {
 		conn, err := l.Accept()
 		if err == nil {
-			err = i.Take(ctx, conn)
+			err = i.Offer(ctx, conn)
 		}
 		select {
 		case <-i.done:
@@ -66,10 +66,12 @@ func (i *Inside) Serve(l net.Listener) error {
 }
 
 // Listen returns a listener that accepts the offered connections until it is closed.
-func (i *Inside) Listen() net.Listener { return &handoffListener{from: i, closed: make(chan struct{})} }
+func (i *Handoff) Listen() net.Listener {
+	return &handoffListener{from: i, closed: make(chan struct{})}
+}
 
 type handoffListener struct {
-	from   *Inside
+	from   *Handoff
 	closed chan struct{}
 	once   sync.Once
 }

@@ -52,7 +52,7 @@ func Open(cfg Config) (*Set, error) {
 }
 
 // CheckCertificates reads the certificate files that Open would read. It generates no certificate.
-func Check(cfg Config) error {
+func CheckCertificates(cfg Config) error {
 	_, adminErr := cfg.adminCertificates()
 	if !cfg.tls() {
 		return adminErr

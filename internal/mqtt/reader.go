@@ -229,3 +229,6 @@ func (d *decoder) skipProperty() bool {
 	}
 	return d.err == nil
 }
+
+// Version returns the version of further packets, 0 before the first CONNECT.
+func (r *Reader) Version() Version { return r.version }

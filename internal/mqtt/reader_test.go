@@ -182,5 +182,3 @@ func TestConnectErrorVersion(t *testing.T) {
 	}
 }
 
-// Version returns the version of further packets, 0 before the first CONNECT.
-func (r *Reader) Version() Version { return r.version }

@@ -38,7 +38,7 @@ func (d *durable) restart(m *machine, change func()) {
 	}
 	change()
 	for i := range d.members {
-		d.configs[i].Clock = clock.New(clock.Config{Dir: d.path(i), Look: m.look})
+		d.configs[i].Clock = clock.New(clock.Config{Dir: d.path(i), ReadMachine: m.look})
 		d.boot(i)
 	}
 }

@@ -195,7 +195,7 @@ func TestRecordsThatTheDiskRefusesAreThrownAway(t *testing.T) {
 	}
 	defer disk.Close()
 	var records bytes.Buffer
-	w := codec.NewWriter(&records)
+	w := codec.NewBlockWriter(&records)
 	for _, key := range []string{"b", "c", "d", "a"} { // which should ascend
 		_ = w.Record([]byte(key), make([]byte, 4<<20)) // End returns the error
 	}

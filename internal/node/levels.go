@@ -45,7 +45,7 @@ type levels struct {
 	skew    clockSkew
 
 	mu         sync.Mutex       // lock promise.mu first if both are needed
-	tracker    *level.Roster    // guarded by mu
+	tracker    *level.Tracker   // guarded by mu
 	clocks     []*time.Duration // by slot: how far the member's clock is ahead; nil: unknown; guarded by mu
 	lastLogged string           // the last log line about the next level; guarded by mu
 	unpromised []int            // the slots that gave no promise in the last attempt; guarded by mu
@@ -64,7 +64,7 @@ func newLevels(n *Node) *levels {
 	if v.startedEmpty = !v.holdsBack && n.recovered.Empty; v.startedEmpty {
 		delay = 0
 	}
-	v.tracker = level.NewRoster(max(0, n.cfg.Self), len(n.cfg.Keys), supports, delay)
+	v.tracker = level.NewTracker(max(0, n.cfg.Self), len(n.cfg.Keys), supports, delay)
 	return v
 }
 
@@ -122,7 +122,7 @@ func (v *levels) ask(ctx context.Context, peer int) (beyond bool) {
 		v.clocks[peer] = nil
 		return false // the peer's earlier answer expires by itself
 	}
-	v.tracker.Hear(peer, s.Speaker, v.node.cfg.Now())
+	v.tracker.Record(peer, s.Report, v.node.cfg.Now())
 	v.clocks[peer] = s.clock
 	return s.level > level.Highest
 }
@@ -147,7 +147,7 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 		return
 	}
 	now := v.node.applied.Time.Load()
-	promises := make([]*event.Word, len(v.node.peers))
+	promises := make([]*event.LevelPromise, len(v.node.peers))
 	var all sync.WaitGroup
 	for member := range promises {
 		all.Go(func() { promises[member] = v.promiseOf(ctx, member, next, now) })
@@ -165,21 +165,21 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 }
 
 // newRise builds the command that raises the level from verified promises. It returns nil if there are too few.
-func newRise(next uint64, promises []*event.Word) *replica.Rise {
+func newRise(next uint64, promises []*event.LevelPromise) *replica.Rise {
 	rise, latest := &replica.Rise{Level: next}, int64(0)
 	for _, w := range promises {
 		if w != nil {
-			rise.Words, latest = append(rise.Words, *w), max(latest, w.Time)
+			rise.Promises, latest = append(rise.Promises, *w), max(latest, w.Time)
 		}
 	}
-	if !level.Carried(len(promises), next, latest, rise.Words, func(*event.Word) bool { return true }) {
+	if !level.PromisesSuffice(len(promises), next, latest, rise.Promises, func(*event.LevelPromise) bool { return true }) {
 		return nil
 	}
 	return rise
 }
 
 // withoutPromise returns the members that did not promise.
-func withoutPromise(promises []*event.Word) (members []int) {
+func withoutPromise(promises []*event.LevelPromise) (members []int) {
 	for member, w := range promises {
 		if w == nil {
 			members = append(members, member)
@@ -189,8 +189,8 @@ func withoutPromise(promises []*event.Word) (members []int) {
 }
 
 // promiseOf returns a member's promise, or nil.
-func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int64) *event.Word {
-	var w *event.Word
+func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int64) *event.LevelPromise {
+	var w *event.LevelPromise
 	var err error
 	if member == v.node.cfg.Self {
 		w, err = v.signPromise(ctx, next, now)
@@ -267,7 +267,7 @@ func (v *levels) status() LevelStatus {
 func (v *levels) supported(member int) uint64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.tracker.Speaks(member, v.node.cfg.Now())
+	return v.tracker.Supports(member, v.node.cfg.Now())
 }
 
 // clockOffsets returns, by slot, how far each member's clock is ahead of this node's.
@@ -285,7 +285,7 @@ func (b *shared) Level() uint64 { return b.level.Load() }
 func (n *Node) LeaveOut(members []int) error {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	for i, m := range members {
-		if members[i] = n.list.Place(m); members[i] < 0 || members[i] == n.cfg.Self {
+		if members[i] = n.list.Slot(m); members[i] < 0 || members[i] == n.cfg.Self {
 			return fmt.Errorf("cannot leave out member %d: want another member, from 0 to %d", m, n.list.Members[len(n.peers)-1].Number)
 		}
 	}

@@ -128,7 +128,7 @@ func TestPromiseOfBeforeTheStart(t *testing.T) {
 // TestFewWordsAreVerified: however often this node is asked, it signs few promises, and each is verified once.
 func TestFewWordsAreVerified(t *testing.T) {
 	n := promising(t, &versionFile{}, nil)
-	words := map[int64]*event.Word{}
+	words := map[int64]*event.LevelPromise{}
 	for at := int64(1); at <= level.Lifetime; at += level.Lifetime / 1000 {
 		n.applied.Time.Store(at)
 		w, err := n.levels.signPromise(context.Background(), 2, 0)

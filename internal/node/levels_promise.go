@@ -21,7 +21,7 @@ const renewEvery = level.Lifetime / 4
 
 // signPromise returns this node's signed promise to move to a level, dated at the consensus time now or later. It first locks older
 // programs out of the data directory, until the promise expires.
-func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.Word, error) {
+func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.LevelPromise, error) {
 	n := v.node
 	for n.applied.Time.Load() < now {
 		if !pace.Sleep(ctx, tickEvery) {
@@ -39,7 +39,7 @@ func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*even
 	if w := p.latest; w != nil && w.Level == next && at-w.Time < renewEvery && slices.Equal(w.Without, without) {
 		return w, nil
 	}
-	w := &event.Word{Creator: n.cfg.Self, Level: next, Time: at, Without: without}
+	w := &event.LevelPromise{Creator: n.cfg.Self, Level: next, Time: at, Without: without}
 	if err := w.Sign(n.cfg.Key, n.domain); err != nil {
 		return nil, err
 	}
@@ -52,17 +52,17 @@ func (v *levels) mayPromise(next uint64) (without []int, ok bool) {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.tracker.Self(now).Without, v.tracker.Give(next, now)
+	return v.tracker.Self(now).Without, v.tracker.Promise(next, now)
 }
 
 // promiseState is what this node has promised. It has its own lock, which is held while the disk is written.
 type promiseState struct {
 	mu       sync.Mutex
-	required uint64      // programs that do not support this level are locked out of the data directory; guarded by mu
-	latest   *event.Word // the latest promise since the start; guarded by mu
-	given    int64       // consensus time of the latest promise; 0: unknown; guarded by mu
-	failed   bool        // the last write of the level failed, and that was logged; guarded by mu
-	since    uint64      // the applied index at the start; set once, before any other use
+	required uint64              // programs that do not support this level are locked out of the data directory; guarded by mu
+	latest   *event.LevelPromise // the latest promise since the start; guarded by mu
+	given    int64               // consensus time of the latest promise; 0: unknown; guarded by mu
+	failed   bool                // the last write of the level failed, and that was logged; guarded by mu
+	since    uint64              // the applied index at the start; set once, before any other use
 }
 
 // requireLocked locks programs that do not support the level out of the data directory. The caller holds promise.mu.
@@ -136,7 +136,9 @@ func (v *levels) require(least uint64) error {
 }
 
 // verifyPromise reports whether a level promise is signed by its creator. The state machine calls it.
-func (v *levels) verifyPromise(w *event.Word) bool { return v.node.verifier.Word(w, v.node.domain) }
+func (v *levels) verifyPromise(w *event.LevelPromise) bool {
+	return v.node.verifier.ValidPromise(w, v.node.domain)
+}
 
 // setLevel records the level of the state machine. The applier calls it after a start and after each batch.
 func (v *levels) setLevel(to uint64) {
@@ -150,7 +152,7 @@ func (v *levels) setLevel(to uint64) {
 	}
 	_ = v.require(to) // on failure, the next checkpoint tries again
 	v.mu.Lock()
-	v.tracker.Speak(to)
+	v.tracker.Support(to)
 	v.mu.Unlock()
 	if n.cfg.Risen != nil {
 		n.cfg.Risen(to)

@@ -25,7 +25,7 @@ const longestDelay = 365 * 24 * time.Hour
 
 // levelAnswer is a peer's answer about its machine levels and its clock.
 type levelAnswer struct {
-	level.Speaker
+	level.Report
 	level uint64         // the level of the peer's state machine
 	clock *time.Duration // how far its system clock is ahead of this node's; nil: unknown
 }
@@ -37,7 +37,7 @@ func (v *levels) appendAnswer(dst []byte) []byte {
 	self := v.tracker.Self(now)
 	v.mu.Unlock()
 	for _, x := range []uint64{
-		v.node.Level(), self.Speaks, self.Next, uint64(self.In), uint64(v.node.cfg.Clock.Wall()), uint64(len(self.Without)),
+		v.node.Level(), self.Supports, self.Next, uint64(self.In), uint64(v.node.cfg.Clock.Wall()), uint64(len(self.Without)),
 	} {
 		dst = binary.AppendUvarint(dst, x)
 	}
@@ -51,7 +51,7 @@ func (v *levels) appendAnswer(dst []byte) []byte {
 // which later programs may append.
 func decodeLevelAnswer(b []byte, members int) (s levelAnswer, clock int64, err error) {
 	d := codec.NewDecoder(b, codec.ErrMalformed)
-	s.level, s.Speaks, s.Next = d.Uvarint(), d.Uvarint(), d.Uvarint()
+	s.level, s.Supports, s.Next = d.Uvarint(), d.Uvarint(), d.Uvarint()
 	s.In, clock = time.Duration(min(d.Uvarint(), uint64(longestDelay))), int64(d.Uvarint())
 	d.Each(uint64(members), func() { s.Without = append(s.Without, int(d.AtMost(uint64(members-1)))) })
 	return s, clock, d.Err
@@ -62,7 +62,7 @@ func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error
 	asked := v.node.cfg.Clock.Wall()
 	b, err := transfer.Short(ctx, v.node.transport, peer, []byte{transfer.AskLevel}, maxLevelAnswer)
 	if transfer.Refused(err, codec.ErrMalformed) {
-		return levelAnswer{Speaker: level.Speaker{Speaks: level.First}, level: level.First}, nil
+		return levelAnswer{Report: level.Report{Supports: level.First}, level: level.First}, nil
 	}
 	if err != nil {
 		return levelAnswer{}, err
@@ -74,13 +74,13 @@ func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error
 }
 
 // requestPromise asks a peer for its level promise. The peer answers once its consensus time is at least now.
-func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.Word, error) {
+func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.LevelPromise, error) {
 	request := binary.AppendUvarint(binary.AppendUvarint([]byte{transfer.AskPromise}, next), uint64(now))
 	b, err := transfer.Short(ctx, v.node.transport, peer, request, maxLevelAnswer)
 	if err != nil {
 		return nil, err
 	}
-	w, _, err := event.DecodeWord(b)
+	w, _, err := event.DecodeLevelPromise(b)
 	if err == nil && (w.Creator != peer || w.Level != next || !v.verifyPromise(&w)) {
 		err = fmt.Errorf("%w: no word of member %d", codec.ErrMalformed, peer)
 	}

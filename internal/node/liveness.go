@@ -37,7 +37,7 @@ func (h *Host) Probe() {
 // Reaches implements liveness.Node.
 func (h *Host) Reaches(member int) bool {
 	n := h.Node()
-	p, slot := n.driverStatus.Load(), n.list.Place(member)
+	p, slot := n.driverStatus.Load(), n.list.Slot(member)
 	return p != nil && slot >= 0 && p.Peers[slot].Connected
 }
 

@@ -215,7 +215,7 @@ func (l *loop) handleReady() {
 	if l.stuck = err != nil; l.stuck {
 		return
 	}
-	l.node.graph.Turn(l.driver.Engine(), r.Persist, r.Ordered)
+	l.node.graph.Record(l.driver.Engine(), r.Persist, r.Ordered)
 	lost := l.send(r.Send)
 	l.node.feed.Add(r.Persist)
 	l.node.backlog.Put(applier.Stages(&r, l.segment))

@@ -60,8 +60,8 @@ func (l *loop) watchCrowding(now int64) {
 		}
 	}
 	l.node.sharesComputer.Store(local > 0)
-	l.driver.SetTurn(0)
+	l.driver.SetRoundRobinWait(0)
 	if local == int(l.node.connected.Load()) && local >= runtime.NumCPU() && !l.node.cfg.Syncs {
-		l.driver.SetTurn(rotationWait)
+		l.driver.SetRoundRobinWait(rotationWait)
 	}
 }

@@ -134,6 +134,6 @@ func (s *switcher) admitLearners() {
 	lists := s.currentPoll().Admitted(n.list, n.number())
 	if !slices.EqualFunc(lists, n.peerSet.Load().admitted, func(a, b *membership.List) bool { return a.Digest() == b.Digest() }) {
 		n.peerSet.Store(n.newPeerSet(lists))
-		n.network.Seat(n.peerSet.Load())
+		n.network.SetPeers(n.peerSet.Load())
 	}
 }

@@ -113,7 +113,7 @@ func (r *feedReader) reportReady(ctx context.Context) {
 				w, err := membership.SignReady(t.List, n.cfg.Key, n.applied.Time.Load())
 				if err == nil {
 					_, err = transfer.Short(ctx, n.transport, rand.IntN(len(n.peers)),
-						(&replica.Confirm{List: t.List.Digest(), Word: *w}).Append([]byte{transfer.AskReady}), 0)
+						(&replica.Confirm{List: t.List.Digest(), Promise: *w}).Append([]byte{transfer.AskReady}), 0)
 				}
 				return err
 			})

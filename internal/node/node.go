@@ -88,7 +88,7 @@ type Node struct {
 
 	feed         *transfer.Feed
 	previousFeed atomic.Pointer[transfer.Feed] // the feed of the previous graph; nil once it is dropped
-	peerSet      atomic.Pointer[Roster]
+	peerSet      atomic.Pointer[PeerSet]
 	transportSet chan struct{} // closed when transport is set
 	handover     *handover     // nil: the node starts from the disk
 	switchedAt   int64         // when this Node took over from its predecessor; 0: it has none
@@ -150,7 +150,7 @@ func (n *Node) init() {
 	n.backlog = applier.NewBacklog(n.wake)
 	n.levels = newLevels(n)
 	n.recovery = n.newRecovery()
-	n.graph.Seat(n.number(), membership.Numbers(n.list.Members))
+	n.graph.SetMembers(n.number(), membership.Numbers(n.list.Members))
 	n.switcher.poll.Store(&membership.Poll{})
 	n.peerSet.Store(n.newPeerSet(nil))
 	n.feed, n.links = &transfer.Feed{}, newLinks(n, len(n.peerSet.Load().Peers))
@@ -161,7 +161,7 @@ func (n *Node) init() {
 func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) error {
 	defer n.stop()
 	if n.transport = transport; n.network != nil {
-		n.transport = n.network.Seat(n.peerSet.Load())
+		n.transport = n.network.SetPeers(n.peerSet.Load())
 	}
 	close(n.transportSet)
 	n.fetcher.firstPeer = rand.IntN(len(n.peers))

@@ -16,12 +16,12 @@ import (
 // Network connects a Host with the peers of its nodes.
 type Network interface {
 	// SetPeers replaces the set of peers, and returns the transport to them. Calls do not overlap.
-	Seat(r *Roster) Transport
+	SetPeers(r *PeerSet) Transport
 }
 
 // PeerSet lists the nodes that a Node talks to. Transport and Serve identify peers by their index in it. All sets of one Node use
 // the same indexes, except for learners.
-type Roster struct {
+type PeerSet struct {
 	Node *Node // receives the members' messages
 	// Peers has, in this order: the members by slot, former members (latest first), the members of Config.Expected, and learners. It
 	// includes this node.
@@ -36,12 +36,12 @@ type Roster struct {
 const maxFormer = event.MaxMembers
 
 // newPeerSet returns the node's peers, with the newcomers of the admitted lists as learners.
-func (n *Node) newPeerSet(admitted []*membership.List) *Roster {
+func (n *Node) newPeerSet(admitted []*membership.List) *PeerSet {
 	all := &membership.List{Members: slices.Clone(n.list.Members)}
 	for i := len(n.lists) - 2; i >= 0 && len(all.Members) < len(n.peers)+maxFormer; i-- {
 		all.Members = append(all.Members, n.lists[i].Without(all)...)
 	}
-	r := &Roster{Node: n, Members: len(n.peers), Former: len(all.Members) - len(n.peers), admitted: admitted}
+	r := &PeerSet{Node: n, Members: len(n.peers), Former: len(all.Members) - len(n.peers), admitted: admitted}
 	if e := n.cfg.Expected; e != nil && e.Number > n.list.Number {
 		all.Members = append(all.Members, e.Without(all)...)
 	}
@@ -56,7 +56,7 @@ func (n *Node) newPeerSet(admitted []*membership.List) *Roster {
 }
 
 // Dials reports whether the peer should be dialled. Former members are not, nor are members that the address book says have left.
-func (r *Roster) Dials(peer int) bool {
+func (r *PeerSet) Dials(peer int) bool {
 	if peer < r.Members {
 		return !r.Node.listIsOld() || r.Node.cfg.Expected.Find(r.Peers[peer].Key) >= 0
 	}
@@ -67,7 +67,7 @@ func (r *Roster) Dials(peer int) bool {
 var errNotAllowed = errors.New("the asking node may not ask that here")
 
 // Serve answers a peer's request if that peer is allowed to send it.
-func (r *Roster) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
+func (r *PeerSet) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 	learns := slices.ContainsFunc(r.admitted, func(l *membership.List) bool { return l.Find(r.Peers[peer].Key) >= 0 })
 	switch kind := request[0]; {
 	case kind == transfer.AskReady && (peer < r.Members || !learns):
@@ -99,7 +99,7 @@ func (n *Node) Request(ctx context.Context, member int, request []byte) (io.Read
 	}
 	select {
 	case <-n.transportSet:
-		return n.transport.Request(ctx, n.list.Place(member), request)
+		return n.transport.Request(ctx, n.list.Slot(member), request)
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

@@ -35,13 +35,13 @@ func (d *notebook) Append(_ []store.Record, urgent bool) error {
 }
 
 // reportOf returns the recovery report that the node sends to a member of a later epoch.
-func reportOf(t *testing.T, n *Node) event.Stand {
+func reportOf(t *testing.T, n *Node) event.RecoveryReport {
 	t.Helper()
 	b, err := n.recovery.Answer(t.Context(), 0, []byte{9})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, _, err := event.DecodeStand(b[1:])
+	s, _, err := event.DecodeRecoveryReport(b[1:])
 	if err != nil {
 		t.Fatal(err)
 	}

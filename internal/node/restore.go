@@ -59,7 +59,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	}
 	n.fetcher.installed.Store(r.Base != nil && events == 0 && n.member()) // no log after the checkpoint means that it came from a peer
 	// The driver keeps older events for peers that lag.
-	if err := n.readBatches(ctx, n.cfg.Disk.Old, l.driver.Recollect); err != nil {
+	if err := n.readBatches(ctx, n.cfg.Disk.Old, l.driver.RestoreAncient); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
 	}
 	l.orphans = n.member() && (a.Machine().Serves(n.number()) || n.list.Number > 1)

@@ -114,7 +114,7 @@ func (s *server) serveRecords(r *transfer.CheckpointRequest, answer io.Writer) e
 		return errNothing
 	}
 	defer s.offered.Release(c)
-	w := codec.NewWriter(answer)
+	w := codec.NewBlockWriter(answer)
 	err := c.Item.Records(r.After, w.Record)
 	if err != nil && w.Err() == nil {
 		return s.unreadable(err)

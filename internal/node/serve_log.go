@@ -36,7 +36,7 @@ func (s *server) keepLog(peer int, v *store.View) error {
 	}
 	t, err := v.Tail()
 	switch {
-	case errors.Is(err, store.ErrLetGo):
+	case errors.Is(err, store.ErrTailDropped):
 		return nil // not an error, because the peer may not need the log
 	case err != nil:
 		return err
@@ -63,7 +63,7 @@ func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 	}
 	defer s.tails.Release(t)
 	s.node.cfg.Logger.Info("sending log to peer", s.node.memberField(peer), zap.Uint64("birth_round", birth))
-	w := codec.NewWriter(answer)
+	w := codec.NewBlockWriter(answer)
 	_ = w.Number(p.Pending) // if this fails, w.End returns the error
 	err := s.eachRecord(t.Item, func(record []byte) error {
 		if born, err := event.BirthRound(record); err != nil || born < birth {
@@ -72,7 +72,7 @@ func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 		return w.Block(record)
 	})
 	switch {
-	case errors.Is(err, store.ErrLetGo):
+	case errors.Is(err, store.ErrTailDropped):
 		return errNothing
 	case err != nil && w.Err() == nil:
 		return s.unreadable(err)
@@ -118,7 +118,7 @@ func (s *server) serveFeed(ctx context.Context, request []byte, answer io.Writer
 	if !ok {
 		return errGone
 	}
-	w := codec.NewWriter(answer)
+	w := codec.NewBlockWriter(answer)
 	for err := w.Number(pending); err == nil; err = cmp.Or(w.Err(), ctx.Err()) {
 		switch e, grown := f.At(offset); {
 		case e != nil:

@@ -87,7 +87,7 @@ func (l *loop) nextTick() int64 {
 		return 0
 	}
 	members := len(l.node.peers)
-	rank := (l.node.cfg.Self - max(0, l.node.list.Place(d.node)) + members) % members
+	rank := (l.node.cfg.Self - max(0, l.node.list.Slot(d.node)) + members) % members
 	due := d.at - l.node.cfg.Clock.Ahead() + int64(rank)*tickInterval
 	return max(due, l.ticked+tickInterval)
 }

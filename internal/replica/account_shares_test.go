@@ -202,7 +202,7 @@ var waysToWait = map[string]way{
 		w.flood(func(_, size int) {
 			w.do(&replica.Tick{})
 			_, version := w.Reading(v.id)
-			past := replica.Past{Place: replica.Place{Index: w.Index()}, ClientID: "c", Message: letter(user, size, false)}
+			past := replica.Past{Position: replica.Position{Index: w.Index()}, ClientID: "c", Message: letter(user, size, false)}
 			w.do(&replica.Recall{Connection: v.number, Version: version, To: replica.Start{Index: w.Index() + 1}, Messages: []replica.Past{past}})
 		})
 	},

@@ -34,13 +34,13 @@ type BridgeSpec struct {
 // the messages of the stream to the remote system, starting at the bridge's position.
 type Bridge struct {
 	BridgeSpec
-	Paused bool
-	Term   uint64 // index of the transaction with which the owner claimed the bridge; 0 if there is no owner
-	Owner  int    // member number of the owner; 0 if Term is 0
-	Place  uint64 // the first index that the bridge has not finished sending; 0 if Sends is false
-	Lost   uint64 // total number of indexes that the bridge has skipped
-	Losses []Loss // the most recently skipped ranges, oldest first
-	Note   string // data that an owner leaves for the next one
+	Paused   bool
+	Term     uint64 // index of the transaction with which the owner claimed the bridge; 0 if there is no owner
+	Owner    int    // member number of the owner; 0 if Term is 0
+	Position uint64 // the first index that the bridge has not finished sending; 0 if Sends is false
+	Lost     uint64 // total number of indexes that the bridge has skipped
+	Losses   []Loss // the most recently skipped ranges, oldest first
+	Note     string // data that an owner leaves for the next one
 
 	InStepAt uint64 // the last index at which the local copies of the remote retained messages were current; 0: never
 }
@@ -149,8 +149,8 @@ func (m *Machine) Bridges() *Bridges {
 	for _, name := range slices.Sorted(maps.Keys(s.byName)) {
 		b := s.byName[name]
 		s.view.All = append(s.view.All, b.Bridge)
-		if b.Sends && (s.view.Held == 0 || b.Place < s.view.Held) {
-			s.view.Held = b.Place
+		if b.Sends && (s.view.Held == 0 || b.Position < s.view.Held) {
+			s.view.Held = b.Position
 		}
 	}
 	return s.view

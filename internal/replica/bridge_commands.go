@@ -94,9 +94,9 @@ func (c *SetBridges) apply(m *Machine, _ *Result) Outcome {
 		switch {
 		case !spec.Sends:
 			m.loseBacklog(b, m.index, ByOperator)
-			b.Place = 0
+			b.Position = 0
 		case !b.Sends:
-			b.Place = m.index + 1
+			b.Position = m.index + 1
 		}
 		m.bridges.byName[spec.Name] = b
 		m.bridges.specify(b, spec)
@@ -120,7 +120,7 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 	}
 	switch c.Action {
 	case Claim:
-		if b.Term != 0 || to > b.Place {
+		if b.Term != 0 || to > b.Position {
 			return Stale
 		}
 		b.Term, b.Owner, b.inStep = m.index, res.Node, false
@@ -131,14 +131,14 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 		if b.inStep || c.Action == InStep {
 			b.InStepAt, b.inStep = m.index, c.Action != OutOfStep
 		}
-		switch b.Place = max(b.Place, to); c.Action {
+		switch b.Position = max(b.Position, to); c.Action {
 		case Yield:
 			b.Term, b.Owner = 0, 0
 		case Remember:
 			b.Note = c.Note
 		}
 	case Skip:
-		if to <= b.Place {
+		if to <= b.Position {
 			return Stale
 		}
 		m.loseBacklog(b, to, c.Cause)
@@ -153,12 +153,12 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 
 // skip moves the position forward and records the loss. It extends the last loss if that one is adjacent and has the same cause.
 func (b *Bridge) skip(to uint64, cause LossCause) {
-	loss, kept := Loss{b.Place, to - 1, cause}, b.Losses
+	loss, kept := Loss{b.Position, to - 1, cause}, b.Losses
 	if n := len(kept) - 1; n >= 0 && kept[n].Cause == cause && kept[n].Last+1 == loss.First {
 		loss.First, kept = kept[n].First, kept[:n]
 	}
 	b.Losses = slices.Concat(kept[max(0, len(kept)+1-maxLosses):], []Loss{loss}) // a copy, since views share the old list
-	b.Lost, b.Place = b.Lost+to-b.Place, to
+	b.Lost, b.Position = b.Lost+to-b.Position, to
 }
 
 func (m *Machine) discardRetained(filter string) {

@@ -118,7 +118,7 @@ func (b *bridge) appendKey(dst []byte) []byte { return append(append(dst, record
 
 func (b *bridge) appendValue(dst []byte) []byte {
 	dst = append(appendString(b.append(dst), b.Note), bit(b.Paused, 1))
-	dst = appendNumbers(dst, b.Term, uint64(b.Owner), b.Place, b.Lost, uint64(len(b.Losses)))
+	dst = appendNumbers(dst, b.Term, uint64(b.Owner), b.Position, b.Lost, uint64(len(b.Losses)))
 	for _, l := range b.Losses {
 		dst = appendNumbers(dst, l.First, l.Last, uint64(l.Cause))
 	}
@@ -138,9 +138,9 @@ func (l *loader) bridge() record {
 	b := m.bridges.add(spec.Name)
 	m.bridges.specify(b, &spec)
 	b.Note = string(d.Block(MaxBridgeNote))
-	b.Paused, b.Term, b.Owner, b.Place, b.Lost = d.flags(2) != 0, d.Uvarint(), l.node(), d.Uvarint(), d.Uvarint()
+	b.Paused, b.Term, b.Owner, b.Position, b.Lost = d.flags(2) != 0, d.Uvarint(), l.node(), d.Uvarint(), d.Uvarint()
 	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "owner of a bridge")
-	l.check(b.Place <= m.index+1 && b.Sends == (b.Place != 0), "place of a bridge")
+	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0), "place of a bridge")
 	for range d.count(maxLosses) {
 		b.Losses = append(b.Losses, Loss{l.pastIndex(), l.pastIndex(), d.lossCause()})
 	}

@@ -86,7 +86,7 @@ func (m *Machine) loseQueue(s *session) {
 // they have.
 func (m *Machine) loseBacklog(b *bridge, to uint64, cause LossCause) {
 	reasons := [lossCauses]loss.Reason{ByOperator: loss.BridgeSkipped, AtLimit: loss.BridgeFull, Gone: loss.BridgeGap}
-	if b.Sends && to > b.Place {
-		m.lose(reasons[cause], b.owner(), to-b.Place)
+	if b.Sends && to > b.Position {
+		m.lose(reasons[cause], b.owner(), to-b.Position)
 	}
 }

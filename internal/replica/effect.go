@@ -72,7 +72,7 @@ type Effect struct {
 	Session  *Session          // for Connected
 	Codes    []mqtt.ReasonCode // for Subscribed and Unsubscribed, in the command's order
 	Ban      *BanEntry         // for Banned and Unbanned, which have no Conn
-	Entry    *Entry            // for Changed, which has no Conn
+	KeyValue *KeyValue         // for Changed, which has no Conn
 }
 
 // Delivery is a message to be sent to one client. It is immutable.
@@ -80,22 +80,22 @@ type Delivery struct {
 	Message *Message
 	// Number counts the deliveries at QoS 1 and 2 of a session, from 0. In a persistent session the packet identifier is
 	// 1 + Number mod 65,535, so that it does not depend on which node sends the message. At QoS 0 it is meaningless.
-	Number uint64
-	Time   int64    // start of the message's expiry interval, on the clock of Result.Time
-	IDs    []uint32 // subscription identifiers, ascending
-	QoS    byte     // QoS to send it with
-	Retain bool     // RETAIN flag to send it with
-	Order  bool     // the client asked to get each message's position in the stream
-	Queue  string   // the work queue that it comes from, with topic.DeadSuffix for a dead letter; else ""
-	Place  Place
+	Number   uint64
+	Time     int64    // start of the message's expiry interval, on the clock of Result.Time
+	IDs      []uint32 // subscription identifiers, ascending
+	QoS      byte     // QoS to send it with
+	Retain   bool     // RETAIN flag to send it with
+	Order    bool     // the client asked to get each message's position in the stream
+	Queue    string   // the work queue that it comes from, with topic.DeadSuffix for a dead letter; else ""
+	Position Position
 }
 
 // Session is the state of a persistent session when its client connects. It is immutable.
 type Session struct {
-	Epoch   uint64 // index of the CONNECT that created the session; unique for the client ID
-	Present bool   // session present flag: the session existed before
-	Reads   bool   // the session has subscriptions that read the history
-	Next    uint64 // number of the session's next delivery
+	CreatedAt uint64 // index of the CONNECT that created the session; unique for the client ID
+	Present   bool   // session present flag: the session existed before
+	Reads     bool   // the session has subscriptions that read the history
+	Next      uint64 // number of the session's next delivery
 	// Offered is the lowest delivery number that was never given to a connection.
 	Offered uint64
 	// Unfinished lists the numbered deliveries that are not finished, oldest first. Those below Offered may have

@@ -50,7 +50,7 @@ func (d *digest) effect(e *Effect) {
 	case Banned, Unbanned:
 		d.ban(e.Ban)
 	case Changed:
-		d.entry(e.Entry)
+		d.entry(e.KeyValue)
 	case Subscribed, Unsubscribed:
 		d.numbers(uint64(len(e.Codes)))
 		for _, code := range e.Codes {
@@ -66,8 +66,8 @@ func (d *digest) delivery(v *Delivery, received bool) {
 	for _, id := range v.IDs {
 		d.numbers(uint64(id))
 	}
-	if d.covered != 0 && v.Place.Index == d.covered {
-		d.numbers(uint64(v.Place.Number))
+	if d.covered != 0 && v.Position.Index == d.covered {
+		d.numbers(uint64(v.Position.Number))
 	} else {
 		d.message(v.Message)
 	}
@@ -80,7 +80,7 @@ func (d *digest) session(s *Session) {
 		return
 	}
 	d.buffer = append(d.buffer, bit(s.Present, 1))
-	d.numbers(s.Epoch, s.Next, s.Offered, uint64(len(s.Unfinished)))
+	d.numbers(s.CreatedAt, s.Next, s.Offered, uint64(len(s.Unfinished)))
 	for _, u := range s.Unfinished {
 		d.delivery(u.Delivery, u.Received)
 	}
@@ -100,7 +100,7 @@ func (d *digest) ban(b *BanEntry) {
 }
 
 // entry adds a checksum of the entry.
-func (d *digest) entry(e *Entry) {
+func (d *digest) entry(e *KeyValue) {
 	start := len(d.buffer)
 	d.numbers(e.Index, uint64(e.Node))
 	d.buffer = appendString(d.buffer, e.Key)

@@ -13,7 +13,7 @@ func manyEffects() (*replica.Result, *replica.Message, *replica.Delivery, *repli
 	message := &replica.Message{Topic: "t", Payload: []byte("p"), Properties: []byte("q"), QoS: 1}
 	delivery := &replica.Delivery{Message: message, Number: 7, Time: 8, IDs: []uint32{1, 2}, QoS: 1}
 	session := &replica.Session{
-		Epoch: 3, Next: 8, Offered: 7, Unfinished: []replica.Unfinished{{Delivery: delivery}}, Unreleased: []uint16{4},
+		CreatedAt: 3, Next: 8, Offered: 7, Unfinished: []replica.Unfinished{{Delivery: delivery}}, Unreleased: []uint16{4},
 	}
 	conn := replica.Conn{Node: 1, Incarnation: 2, Number: 3}
 	return &replica.Result{Outcome: replica.Applied, Effects: []replica.Effect{
@@ -23,7 +23,7 @@ func manyEffects() (*replica.Result, *replica.Message, *replica.Delivery, *repli
 		{Kind: replica.Subscribed, Conn: conn, Codes: []mqtt.ReasonCode{1, 2}},
 		{Kind: replica.Ended, Conn: conn},
 		{Kind: replica.Banned, Ban: &replica.BanEntry{BanTarget: target(replica.BanUser, "u"), Until: 9, Node: 1, Index: 5}},
-		{Kind: replica.Changed, Entry: &replica.Entry{Key: "user/a", Value: []byte("v"), Node: 1, Index: 5}},
+		{Kind: replica.Changed, KeyValue: &replica.KeyValue{Key: "user/a", Value: []byte("v"), Node: 1, Index: 5}},
 	}}, message, delivery, session
 }
 
@@ -82,7 +82,7 @@ func TestDigestTellsEffectsApart(t *testing.T) {
 		},
 		func(_ *replica.Result, _ *replica.Message, d *replica.Delivery, _ *replica.Session) { d.QoS++ },
 		func(_ *replica.Result, _ *replica.Message, d *replica.Delivery, _ *replica.Session) { d.Retain = true },
-		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.Epoch++ },
+		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.CreatedAt++ },
 		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.Present = true },
 		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.Next++ },
 		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.Offered++ },
@@ -111,16 +111,16 @@ func TestDigestTellsEffectsApart(t *testing.T) {
 			r.Effects[5].Ban.Reason = "r"
 		},
 		func(r *replica.Result, _ *replica.Message, _ *replica.Delivery, _ *replica.Session) {
-			r.Effects[6].Entry.Key = "user/b"
+			r.Effects[6].KeyValue.Key = "user/b"
 		},
 		func(r *replica.Result, _ *replica.Message, _ *replica.Delivery, _ *replica.Session) {
-			r.Effects[6].Entry.Value = nil
+			r.Effects[6].KeyValue.Value = nil
 		},
 		func(r *replica.Result, _ *replica.Message, _ *replica.Delivery, _ *replica.Session) {
-			r.Effects[6].Entry.Node++
+			r.Effects[6].KeyValue.Node++
 		},
 		func(r *replica.Result, _ *replica.Message, _ *replica.Delivery, _ *replica.Session) {
-			r.Effects[6].Entry.Index++
+			r.Effects[6].KeyValue.Index++
 		},
 	} {
 		r, m, d, s := manyEffects()

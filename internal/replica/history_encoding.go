@@ -60,7 +60,7 @@ func appendPast(dst []byte, messages []Past) []byte {
 // past reads the rest of the input as messages of the history. They must be in ascending order, and before the position end.
 func (d *decoder) past(end Start, most int) (messages []Past) {
 	for last := (Start{Number: math.MaxUint32}); d.Err == nil && len(d.Rest) > 0; {
-		p := Past{Place: Place{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())}, Time: int64(d.Uvarint()), Message: &Message{}}
+		p := Past{Position: Position{Index: d.Uvarint(), Number: d.uint32(), Gaps: int64(d.Uvarint())}, Time: int64(d.Uvarint()), Message: &Message{}}
 		p.ClientID = string(d.Block(math.MaxUint16))
 		message := d.Block(MaxCommand)
 		rest := d.Rest

@@ -24,7 +24,7 @@ func (s Start) after(t Start) bool {
 
 // Past is a message from the history.
 type Past struct {
-	Place
+	Position
 	Time     int64  // on the clock of Result.Time
 	ClientID string // client ID of the publisher
 	Message  *Message
@@ -94,6 +94,6 @@ func (r Reading) Match(client string, p *Past) (d Delivery, ok bool) {
 		}
 	}
 	slices.Sort(d.IDs)
-	d.Message, d.Time, d.Place = p.Message, p.Time, p.Place
+	d.Message, d.Time, d.Position = p.Message, p.Time, p.Position
 	return d, ok
 }

@@ -166,7 +166,7 @@ func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
 		if !ok {
 			continue
 		}
-		p := pending{body: m.newBody(d.Message, d.Time, d.Place), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order}
+		p := pending{body: m.newBody(d.Message, d.Time, d.Position), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order}
 		if p.qos > 0 && !m.fits(s, p.body, p.ownBytes()) {
 			b.reading = b.reading.Moved(messages[i].Start())
 			return false

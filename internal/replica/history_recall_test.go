@@ -18,7 +18,7 @@ type recalling struct {
 	stored  records
 	numbers [2]uint64
 	history []replica.Past
-	got     []replica.Place
+	got     []replica.Position
 	unacked []uint64
 }
 
@@ -46,14 +46,14 @@ func (r *recalling) applyAs(node int, h replica.Header, cmd replica.Command) rep
 	for _, e := range res.Effects {
 		switch e.Kind {
 		case replica.Deliver:
-			at := replica.Place{Index: res.Index, Number: e.Number}
-			r.history = append(r.history, replica.Past{Place: at, Time: res.Time, ClientID: e.ClientID, Message: e.Message.Keep()})
+			at := replica.Position{Index: res.Index, Number: e.Number}
+			r.history = append(r.history, replica.Past{Position: at, Time: res.Time, ClientID: e.ClientID, Message: e.Message.Keep()})
 		case replica.Send:
-			r.got, r.unacked = append(r.got, e.Delivery.Place), append(r.unacked, e.Delivery.Number)
+			r.got, r.unacked = append(r.got, e.Delivery.Position), append(r.unacked, e.Delivery.Number)
 		case replica.Connected:
 			if e.Session != nil && r.got == nil {
 				for _, u := range e.Session.Unfinished {
-					r.got = append(r.got, u.Place)
+					r.got = append(r.got, u.Position)
 				}
 			}
 		}
@@ -136,7 +136,7 @@ func TestRecallsCatchUp(t *testing.T) {
 		publish()
 		r.restart()
 		publish()
-		if !slices.EqualFunc(r.got, r.history[10:], func(got replica.Place, want replica.Past) bool { return got == want.Place }) {
+		if !slices.EqualFunc(r.got, r.history[10:], func(got replica.Position, want replica.Past) bool { return got == want.Position }) {
 			t.Fatalf("seed %d: got %v", seed, r.got)
 		}
 	}
@@ -162,7 +162,7 @@ func TestFullQueueFallsBackOnTheHistory(t *testing.T) {
 		r.apply(1, &replica.Unsubscribe{Connection: 1, Filters: []string{filter}})
 		r.restart()
 	}
-	if !slices.EqualFunc(r.got, r.history, func(got replica.Place, want replica.Past) bool { return got == want.Place }) {
+	if !slices.EqualFunc(r.got, r.history, func(got replica.Position, want replica.Past) bool { return got == want.Position }) {
 		t.Errorf("got %d of %d messages: %v", len(r.got), len(r.history), r.got)
 	}
 }
@@ -189,7 +189,7 @@ func TestRecallsThatNoCorrectNodeSubmits(t *testing.T) {
 		cmd := r.next(1)
 		cmd.To.Index = indexes[len(indexes)-1]
 		for _, index := range indexes[:len(indexes)-1] {
-			cmd.Messages = append(cmd.Messages, replica.Past{Place: replica.Place{Index: index}, Message: &replica.Message{Topic: "t/1"}})
+			cmd.Messages = append(cmd.Messages, replica.Past{Position: replica.Position{Index: index}, Message: &replica.Message{Topic: "t/1"}})
 		}
 		if got := r.apply(1, cmd); got != replica.Invalid {
 			t.Errorf("%v: outcome %d", indexes, got)

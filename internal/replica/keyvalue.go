@@ -17,7 +17,7 @@ const (
 
 // KeyValue is an entry that operators store in the replicated state, such as a user of the cluster. The state machine does not interpret
 // it. A KeyValue is immutable.
-type Entry struct {
+type KeyValue struct {
 	Key   string // a name space, a slash and a name, such as user/alice
 	Value []byte // empty: the entry was removed
 	Node  int    // the member that submitted the change
@@ -90,13 +90,13 @@ type keyValues struct {
 // storedKeyValue is an entry in the state.
 type storedKeyValue struct {
 	recordState
-	*Entry
+	*KeyValue
 }
 
-func (e *Entry) size() int { return len(e.Key) + len(e.Value) }
+func (e *KeyValue) size() int { return len(e.Key) + len(e.Value) }
 
 // put stores an entry, replacing an older one with the same key. It returns nil if a limit is exceeded.
-func (s *keyValues) put(e *Entry, limits *Limits) *storedKeyValue {
+func (s *keyValues) put(e *KeyValue, limits *Limits) *storedKeyValue {
 	old, count, bytes := s.byKey[e.Key], len(s.byKey)+1, s.bytes+e.size()
 	if old != nil {
 		count, bytes = count-1, bytes-old.size()
@@ -108,7 +108,7 @@ func (s *keyValues) put(e *Entry, limits *Limits) *storedKeyValue {
 		old = &storedKeyValue{}
 		s.byKey[e.Key] = old
 	}
-	old.Entry, s.bytes = e, bytes
+	old.KeyValue, s.bytes = e, bytes
 	s.changes.touch(old)
 	return old
 }
@@ -127,20 +127,20 @@ func (m *Machine) put(c *Put, res *Result) Outcome {
 	case old != nil && c.If != old.Index && c.If != Always:
 		return Stale
 	}
-	e := &Entry{Key: c.Key, Value: c.Value, Node: res.Node, Index: m.index}
+	e := &KeyValue{Key: c.Key, Value: c.Value, Node: res.Node, Index: m.index}
 	if len(c.Value) == 0 {
 		m.keyValues.remove(old)
 	} else if m.keyValues.put(e, &m.limits) == nil {
 		m.counts.EntriesRefused++
 		return Full
 	}
-	res.Effects = append(res.Effects, Effect{Kind: Changed, Entry: e})
+	res.Effects = append(res.Effects, Effect{Kind: Changed, KeyValue: e})
 	return Applied
 }
 
 // Entries calls f for each entry, in no particular order.
-func (m *Machine) Entries(f func(*Entry)) {
+func (m *Machine) Entries(f func(*KeyValue)) {
 	for _, e := range m.keyValues.byKey {
-		f(e.Entry)
+		f(e.KeyValue)
 	}
 }

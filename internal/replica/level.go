@@ -10,8 +10,8 @@ import (
 // Rise raises the state machine to a higher level (package level), starting with the next transaction. A Rise without enough level promises
 // is Invalid. The first release does not know the command, and treats every Rise as Invalid.
 type Rise struct {
-	Level uint64
-	Words []event.Word // by ascending creator
+	Level    uint64
+	Promises []event.LevelPromise // by ascending creator
 }
 
 func (*Rise) connection() uint64 { return 0 }
@@ -19,8 +19,8 @@ func (*Rise) connection() uint64 { return 0 }
 // Append implements Command.
 func (r *Rise) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, kindRise), r.Level)
-	for i := range r.Words {
-		dst = r.Words[i].Append(dst)
+	for i := range r.Promises {
+		dst = r.Promises[i].Append(dst)
 	}
 	return dst
 }
@@ -28,25 +28,25 @@ func (r *Rise) Append(dst []byte) []byte {
 func (d *decoder) rise() *Rise {
 	r := &Rise{Level: d.Uvarint()}
 	for d.Err == nil && len(d.Rest) > 0 {
-		promise, rest, err := event.DecodeWord(d.Rest)
-		if err != nil || len(r.Words) == event.MaxMembers {
+		promise, rest, err := event.DecodeLevelPromise(d.Rest)
+		if err != nil || len(r.Promises) == event.MaxMembers {
 			d.Fail("word")
 			break
 		}
-		r.Words, d.Rest = append(r.Words, promise), rest
+		r.Promises, d.Rest = append(r.Promises, promise), rest
 	}
 	return r
 }
 
 // Trust sets the function that verifies the signature of a level promise. Without it, the level never rises.
-func (m *Machine) Trust(signed func(*event.Word) bool) { m.members.signed = signed }
+func (m *Machine) Trust(signed func(*event.LevelPromise) bool) { m.members.signed = signed }
 
 // Level returns the state machine's level. If it is above level.Highest, this program does not support it and must not apply
 // further transactions.
 func (m *Machine) Level() uint64 { return m.level }
 
 func (m *Machine) rise(r *Rise) Outcome {
-	if m.members.signed == nil || r.Level <= m.level || !level.Carried(len(m.members.list.Members), r.Level, m.Time(), r.Words, m.members.signed) {
+	if m.members.signed == nil || r.Level <= m.level || !level.PromisesSuffice(len(m.members.list.Members), r.Level, m.Time(), r.Promises, m.members.signed) {
 		return Invalid
 	}
 	m.raise(r.Level)

@@ -13,7 +13,7 @@ import (
 func risen(m *replica.Machine, now, given int64, to uint64, number uint64) replica.Outcome {
 	r := &replica.Rise{Level: to}
 	for i := range 4 {
-		r.Words = append(r.Words, event.Word{Creator: i, Level: to, Time: given, Signature: event.Signature{byte(i)}})
+		r.Promises = append(r.Promises, event.LevelPromise{Creator: i, Level: to, Time: given, Signature: event.Signature{byte(i)}})
 	}
 	var res replica.Result
 	m.Apply(now, 1, r.Append(replica.Header{Incarnation: 1, Number: number}.Append(nil)), &res)
@@ -31,7 +31,7 @@ func TestRiseIsWrittenAndLoaded(t *testing.T) {
 	if got := risen(m, now, now-1, level.Queues, 0); got != replica.Invalid || m.Level() != 1 {
 		t.Fatalf("a machine that trusts no signature: outcome %d, level %d", got, m.Level())
 	}
-	m.Trust(func(w *event.Word) bool { return w.Signature[0] == byte(w.Creator) })
+	m.Trust(func(w *event.LevelPromise) bool { return w.Signature[0] == byte(w.Creator) })
 	if got := risen(m, now+1, now-100e9, level.Queues, 1); got != replica.Invalid || m.Level() != 1 {
 		t.Errorf("lapsed words: outcome %d, level %d", got, m.Level())
 	}

@@ -193,7 +193,7 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	case *Approve:
 		return m.updatePoll(m.poll.Approve(m.members.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
 	case *Confirm:
-		return m.updatePoll(m.poll.Confirm(m.members.list, c.List, &c.Word, m.Time()))
+		return m.updatePoll(m.poll.Confirm(m.members.list, c.List, &c.Promise, m.Time()))
 	case *Piece:
 		return m.piece(c, res)
 	case *Rise:

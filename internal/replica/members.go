@@ -12,9 +12,9 @@ import (
 
 // memberSet holds the state of the cluster's members.
 type memberSet struct {
-	list   *membership.List       // see SetMembers
-	nodes  []*node                // by member number, including former members
-	signed func(*event.Word) bool // see Trust
+	list   *membership.List               // see SetMembers
+	nodes  []*node                        // by member number, including former members
+	signed func(*event.LevelPromise) bool // see Trust
 }
 
 // node is the state of one member: its counters and the live connections of its latest incarnation.
@@ -45,8 +45,8 @@ type Approve struct {
 // Confirm carries a joining member's signed statement that it has caught up. The outcome is Stale if the statement is invalid or out of
 // date.
 type Confirm struct {
-	List event.Domain // the digest of an approved list
-	Word event.Word
+	List    event.Domain // the digest of an approved list
+	Promise event.LevelPromise
 }
 
 func (*Approve) connection() uint64 { return 0 }
@@ -62,7 +62,7 @@ func (a *Approve) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (c *Confirm) Append(dst []byte) []byte {
-	return append(c.Word.Append(append(dst, kindConfirm)), c.List[:]...)
+	return append(c.Promise.Append(append(dst, kindConfirm)), c.List[:]...)
 }
 
 func (d *decoder) approve() *Approve {
@@ -80,18 +80,18 @@ func (d *decoder) approve() *Approve {
 
 func (d *decoder) confirm() *Confirm {
 	d.require(level.Queues)
-	promise, rest, err := event.DecodeWord(d.Rest)
+	promise, rest, err := event.DecodeLevelPromise(d.Rest)
 	if d.Rest = nil; err != nil || len(rest) != len(event.Domain{}) {
 		d.Fail("word")
 		return nil
 	}
-	return &Confirm{List: event.Domain(rest), Word: promise}
+	return &Confirm{List: event.Domain(rest), Promise: promise}
 }
 
 // SetMembers tells the state machine which members order the following transactions: the present list, or the next list once it is decided.
 // The state changes only with the next transaction, so the old graph ends and the new graph begins with the same state. Until SetMembers is
 // called, the state machine knows no keys, and members cannot change.
-func (m *Machine) Seat(l *membership.List) { m.members.list = l }
+func (m *Machine) SetMembers(l *membership.List) { m.members.list = l }
 
 // Poll returns the vote on the next list of members. It returns the same pointer until the vote changes.
 func (m *Machine) Poll() *membership.Poll {
@@ -197,8 +197,8 @@ func (m *Machine) Resettle(members int) {
 		m.changes.touch(b)
 	}
 	for _, stored := range m.keyValues.byKey {
-		e := *stored.Entry
-		e.Node, stored.Entry = 0, &e
+		e := *stored.KeyValue
+		e.Node, stored.KeyValue = 0, &e
 		m.changes.touch(stored)
 	}
 }

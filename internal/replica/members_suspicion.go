@@ -5,7 +5,7 @@ import "slices"
 // suspect records or withdraws the submitter's suspicion that another member is down. If a supermajority suspects a
 // member at the same time, it is declared dead.
 func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
-	if m.members.list.Place(c.Member) < 0 || c.Member == res.Node {
+	if m.members.list.Slot(c.Member) < 0 || c.Member == res.Node {
 		return Invalid
 	}
 	n := m.members.nodes[c.Member]

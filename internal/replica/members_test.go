@@ -32,7 +32,7 @@ func newChanging(t *testing.T, level int) (c *changing, next *membership.List, n
 	}
 	c = &changing{t, replica.New(4, replica.DefaultLimits), membership.Founding(book.Keys()[:4]), map[int]replica.Header{}, map[string][]byte{}}
 	c.machine.Raise(level)
-	c.machine.Seat(c.list)
+	c.machine.SetMembers(c.list)
 	if next, err = c.list.Next([]int{1}, []membership.Member{{Number: 3, Key: book.Keys()[4]}, {Number: -1, Key: book.Keys()[5]}}); err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func (c *changing) apply(member int, cmd replica.Command, want replica.Outcome) 
 		c.Fatalf("after %T the records are of another state: %v", cmd, err)
 	}
 	c.machine = loaded
-	c.machine.Seat(c.list)
+	c.machine.SetMembers(c.list)
 }
 
 // Member 1 leaves, 3 is replaced and 4 joins.
@@ -75,12 +75,12 @@ func TestMembersChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.apply(0, &replica.Confirm{List: next.Digest(), Word: *word}, replica.Applied)
+	c.apply(0, &replica.Confirm{List: next.Digest(), Promise: *word}, replica.Applied)
 	c.apply(0, &replica.Approve{}, replica.Stale)
 	c.apply(1, &replica.Suspect{Member: 2, Incarnation: 1}, replica.Applied)
 
 	c.list = next
-	if c.machine.Seat(next); len(changedBy(c.machine)) > 0 || !c.machine.Poll().Empty() || c.machine.Connections(4) != 0 {
+	if c.machine.SetMembers(next); len(changedBy(c.machine)) > 0 || !c.machine.Poll().Empty() || c.machine.Connections(4) != 0 {
 		t.Fatal("the new graph does not begin with the state that ended the old one")
 	}
 	delete(c.headers, 3)
@@ -94,10 +94,10 @@ func TestMembersChange(t *testing.T) {
 	c.apply(0, &replica.Suspect{Member: 1}, replica.Invalid)
 	c.apply(0, &replica.Approve{List: next, Until: 2e9}, replica.Stale)
 
-	c.machine.Trust(func(*event.Word) bool { return true })
+	c.machine.Trust(func(*event.LevelPromise) bool { return true })
 	rise := &replica.Rise{Level: level.Highest + 1}
 	for place := range next.Members {
-		rise.Words = append(rise.Words, event.Word{Creator: place, Level: rise.Level, Time: 1e9})
+		rise.Promises = append(rise.Promises, event.LevelPromise{Creator: place, Level: rise.Level, Time: 1e9})
 	}
 	if c.machine.Apply(1e9, 0, rise.Append(c.headers[0].Append(nil)), &replica.Result{}); c.machine.Level() != rise.Level {
 		t.Error("the words of the new list do not raise the level")

@@ -20,7 +20,7 @@ func (s *oracleSession) forgetExpired(now int64) {
 func (o *oracle) deliver(from *oracleSession, m *replica.Message) {
 	o.line("deliver", from, " "+showMessage(m))
 	for _, s := range o.sessions {
-		d := oracleDelivery{Delivery: replica.Delivery{Message: m, Time: o.now, Place: o.place()}}
+		d := oracleDelivery{Delivery: replica.Delivery{Message: m, Time: o.now, Position: o.place()}}
 		matches := false
 		for _, f := range s.filters {
 			own := f.NoLocal && s.client == from.client
@@ -202,7 +202,7 @@ func (o *oracle) share(g *oracleGroup, m *replica.Message) {
 }
 
 // shareWith gives a message to a member of the group that has room and is connected, or is not.
-func (o *oracle) shareWith(g *oracleGroup, m *replica.Message, since int64, place replica.Place, connected bool) bool {
+func (o *oracle) shareWith(g *oracleGroup, m *replica.Message, since int64, place replica.Position, connected bool) bool {
 	for i := range g.members {
 		at := (g.turn + i) % len(g.members)
 		s := g.members[at]
@@ -214,7 +214,7 @@ func (o *oracle) shareWith(g *oracleGroup, m *replica.Message, since int64, plac
 		g.turn = (at + 1) % len(g.members)
 		o.send(s, oracleDelivery{group: g.name, Delivery: replica.Delivery{
 			Message: m, Time: since, IDs: appendID(nil, f.id), QoS: qos, Retain: f.RetainAsPublished && m.Retain,
-			Order: f.Order, Place: place,
+			Order: f.Order, Position: place,
 		}})
 		return true
 	}
@@ -230,7 +230,7 @@ func (o *oracle) handOn(s *oracleSession, ends bool) {
 		given := false
 		for _, g := range o.groups {
 			if g.name == d.group && d.QoS == 1 {
-				given = o.shareWith(g, d.Message, d.Time, d.Place, true) || ends && o.shareWith(g, d.Message, d.Time, d.Place, false)
+				given = o.shareWith(g, d.Message, d.Time, d.Position, true) || ends && o.shareWith(g, d.Message, d.Time, d.Position, false)
 			}
 		}
 		if given {

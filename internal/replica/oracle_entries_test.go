@@ -33,7 +33,7 @@ func (o *oracle) put(node int, p *replica.Put) (outcome string) {
 		return "invalid"
 	}
 	last, size := uint64(0), len(p.Key)+len(p.Value)
-	var others []*replica.Entry
+	var others []*replica.KeyValue
 	for _, e := range o.entries {
 		if e.Key == p.Key {
 			last = e.Index
@@ -42,7 +42,7 @@ func (o *oracle) put(node int, p *replica.Put) (outcome string) {
 			size += len(e.Key) + len(e.Value)
 		}
 	}
-	changed := &replica.Entry{Key: p.Key, Value: p.Value, Node: node, Index: o.index}
+	changed := &replica.KeyValue{Key: p.Key, Value: p.Value, Node: node, Index: o.index}
 	switch {
 	case last == 0 && (p.If != replica.Always && p.If != 0 || len(p.Value) == 0):
 		return "unknown"

@@ -21,7 +21,7 @@ type oracle struct {
 	groups     []*oracleGroup
 	retained   []oracleRetained
 	bans       []*replica.BanEntry // in the order in which they were made
-	entries    []*replica.Entry
+	entries    []*replica.KeyValue
 	suspects   map[int][]int                     // suspected member → by whom
 	quotas     map[string]map[replica.Pool]int64 // by user
 	mostQueued int                               // Limits.Queued
@@ -81,16 +81,16 @@ type oracleRetained struct {
 	message *replica.Message
 	since   int64
 	client  string
-	place   replica.Place // known at every level, but only sent from level.Queues on
+	place   replica.Position // known at every level, but only sent from level.Queues on
 	user    string
 }
 
 // place returns that of the transaction being applied, which the state knows from level 6 on.
-func (o *oracle) place() replica.Place {
+func (o *oracle) place() replica.Position {
 	if o.level < level.Queues {
-		return replica.Place{}
+		return replica.Position{}
 	}
-	return replica.Place{Index: o.index, Gaps: o.gaps}
+	return replica.Position{Index: o.index, Gaps: o.gaps}
 }
 
 // apply says what show prints for the transaction.
@@ -279,7 +279,7 @@ func (s *oracleSession) bring(present bool) string {
 	if !s.lasting {
 		return ""
 	}
-	info := &replica.Session{Epoch: s.epoch, Present: present, Offered: s.offered, Next: s.next, Paused: s.pauses()}
+	info := &replica.Session{CreatedAt: s.epoch, Present: present, Offered: s.offered, Next: s.next, Paused: s.pauses()}
 	s.offered = s.next
 	for i := range s.queue {
 		info.Unfinished = append(info.Unfinished,
@@ -408,7 +408,7 @@ func (o *oracle) retain(s *oracleSession, m *replica.Message) bool {
 		if len(others) == scriptLimits.Retained || !own && !o.mayHave(s.user, replica.PoolRetained, 1, 0) {
 			return false
 		}
-		others = append(others, oracleRetained{m, o.now, s.client, replica.Place{Index: o.index, Gaps: o.gaps}, s.user})
+		others = append(others, oracleRetained{m, o.now, s.client, replica.Position{Index: o.index, Gaps: o.gaps}, s.user})
 	}
 	o.retained = others
 	return true

@@ -4,26 +4,26 @@ import "github.com/foxmq/foxmq/internal/cluster/level"
 
 // Position is the position in the stream at which a message was published. Index is 0 if the position is unknown, because the message was
 // queued before the state machine reached level.Queues.
-type Place struct {
+type Position struct {
 	Index  uint64
 	Gaps   int64  // Result.Gaps at that index
 	Number uint32 // the message's number among the messages of that index
 }
 
 // position returns the position of the next message of the transaction being applied.
-func (m *Machine) position() Place {
+func (m *Machine) position() Position {
 	if m.level < level.Queues {
-		return Place{}
+		return Position{}
 	}
-	return Place{m.index, m.gaps, m.messages}
+	return Position{m.index, m.gaps, m.messages}
 }
 
 // positionOf returns the position of a retained message.
-func (m *Machine) positionOf(r *Retained) Place {
+func (m *Machine) positionOf(r *Retained) Position {
 	if m.level < level.Queues {
-		return Place{}
+		return Position{}
 	}
-	return Place{r.Index, r.Gaps, r.Number}
+	return Position{r.Index, r.Gaps, r.Number}
 }
 
 // resetRetainedBodies detaches the bodies (see bodyOf) that were created for retained messages below level.Queues, because those bodies
@@ -39,8 +39,8 @@ func (m *Machine) resetRetainedBodies() {
 
 // appendWithPosition appends the numbers with which a record starts. If the position is known, a 0 and the position precede them. The first
 // of the numbers is never 0, so a reader can tell whether there is a position.
-func appendWithPosition(dst []byte, p Place, numbers ...uint64) []byte {
-	if (p != Place{}) {
+func appendWithPosition(dst []byte, p Position, numbers ...uint64) []byte {
+	if (p != Position{}) {
 		dst = appendNumbers(appendNumber(dst, p.Number), 0, p.Index, uint64(p.Gaps))
 	}
 	return appendNumbers(dst, numbers...)
@@ -65,13 +65,13 @@ func (l *loader) number() uint32 {
 }
 
 // position reads the position that appendWithPosition may have written before the numbers.
-func (l *loader) position() (p Place) {
+func (l *loader) position() (p Position) {
 	number := l.number()
 	if rest := l.decoder.Rest; len(rest) == 0 || rest[0] != 0 {
-		return Place{}
+		return Position{}
 	}
 	l.decoder.Uvarint()
-	p = Place{l.pastIndex(), l.time(), number}
+	p = Position{l.pastIndex(), l.time(), number}
 	l.check(l.machine.level >= level.Queues, "place below its level")
 	return p
 }

@@ -262,7 +262,7 @@ func (l *loader) ban() record {
 
 func (l *loader) entry() record {
 	d, m := &l.decoder, l.machine
-	e := &Entry{Index: l.pastIndex(), Node: l.node(), Key: d.entryKey()}
+	e := &KeyValue{Index: l.pastIndex(), Node: l.node(), Key: d.entryKey()}
 	e.Value = d.entryValue()
 	l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "an entry that cannot be")
 	if d.Err != nil {

@@ -312,8 +312,8 @@ func show(res *replica.Result) string {
 			fmt.Fprintf(&b, "  %s %s\n", kinds[e.Kind], showBan(e.Ban))
 			continue
 		}
-		if e.Entry != nil {
-			fmt.Fprintf(&b, "  %s %s\n", kinds[e.Kind], showEntry(e.Entry))
+		if e.KeyValue != nil {
+			fmt.Fprintf(&b, "  %s %s\n", kinds[e.Kind], showEntry(e.KeyValue))
 			continue
 		}
 		fmt.Fprintf(&b, "  %s %s %s", kinds[e.Kind], showConn(e.Conn), e.ClientID)
@@ -343,7 +343,7 @@ func showBan(b *replica.BanEntry) string {
 }
 
 // showEntry prints the key, the value, and who changed it by which transaction.
-func showEntry(e *replica.Entry) string {
+func showEntry(e *replica.KeyValue) string {
 	return fmt.Sprintf("%s to %q by %d at %d", e.Key, e.Value, e.Node, e.Index)
 }
 
@@ -360,10 +360,10 @@ func showDelivery(d *replica.Delivery) string {
 		s += fmt.Sprintf(" ids=%v", d.IDs)
 	}
 	if d.Order {
-		s += fmt.Sprintf(" place=%d", d.Place.Index)
+		s += fmt.Sprintf(" place=%d", d.Position.Index)
 	}
-	if d.Place.Gaps > 0 {
-		s += fmt.Sprintf(" gaps=%d", d.Place.Gaps/second)
+	if d.Position.Gaps > 0 {
+		s += fmt.Sprintf(" gaps=%d", d.Position.Gaps/second)
 	}
 	return s
 }
@@ -374,7 +374,7 @@ func showSession(s *replica.Session) string {
 	if s.Present {
 		out = " present"
 	}
-	out += fmt.Sprintf(" epoch=%d offered=%d next=%d", s.Epoch, s.Offered, s.Next)
+	out += fmt.Sprintf(" epoch=%d offered=%d next=%d", s.CreatedAt, s.Offered, s.Next)
 	for _, u := range s.Unfinished {
 		out += " [" + showDelivery(u.Delivery)
 		if u.Received {

@@ -163,7 +163,7 @@ func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 func (m *Machine) resume(s *session, present bool) *Session {
 	m.expireQueue(s)
 	return &Session{
-		Epoch:      s.createdAt,
+		CreatedAt:  s.createdAt,
 		Present:    present,
 		Next:       s.queue.next,
 		Offered:    s.queue.offer(),

@@ -24,7 +24,7 @@ type numbered struct {
 func (p *pending) delivery(number uint64) *Delivery {
 	b := p.body
 	return &Delivery{
-		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Order: p.order, Place: b.position,
+		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Order: p.order, Position: b.position,
 	}
 }
 
@@ -80,14 +80,14 @@ type body struct {
 	id       uint64
 	message  *Message
 	time     int64 // start of its expiry interval
-	position Place
+	position Position
 	uses     int // number of pending deliveries and jobs
 	jobs     int // number of jobs
 	claims   claims
 	sender   *account // the sender of a direct message, from level.Shares on; otherwise nil
 }
 
-func (m *Machine) newBody(msg *Message, time int64, position Place) *body {
+func (m *Machine) newBody(msg *Message, time int64, position Position) *body {
 	m.bodies++
 	return &body{id: m.bodies, message: msg, time: time, position: position}
 }

@@ -13,7 +13,7 @@ type SessionView struct {
 	ClientID      string
 	Node          int // the member that has the client's connection, or had the last one
 	Connected     bool
-	Lasting       bool
+	Persistent    bool
 	Expiry        uint32 // seconds
 	Ends          int64  // when the session ends, on the clock of Result.Time; 0 if it is connected or never ends
 	Will          *Message
@@ -23,7 +23,7 @@ type SessionView struct {
 
 func (s *session) view() SessionView {
 	v := SessionView{
-		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Lasting: s.persistent, Expiry: s.expiry, Will: s.will,
+		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Persistent: s.persistent, Expiry: s.expiry, Will: s.will,
 		Subscriptions: len(s.subscriptions) + len(s.workers()), Unfinished: s.queue.live,
 	}
 	if !s.connected && s.expiry != Never {
@@ -52,7 +52,7 @@ func (m *Machine) ViewSessions() iter.Seq[SessionView] {
 }
 
 // Disconnected returns the number of sessions without a connection.
-func (m *Machine) Sleeping() int { return len(m.sessions.byClient) - m.counts.Connections }
+func (m *Machine) Disconnected() int { return len(m.sessions.byClient) - m.counts.Connections }
 
 func (h *storedSubscription) view() Subscription {
 	return Subscription{Filter: h.filter, QoS: h.qos, NoLocal: h.noLocal, RetainAsPublished: h.retainAsPublished, Order: h.order}

@@ -50,7 +50,7 @@ func (c *checker) historyOf(h *host) *history {
 // end with events that it had written but not inserted, and these may decide a round that no other node has. That round is
 // lost, like everything else that only this node had.
 func (c *checker) leftOut(h *host) bool {
-	sealed := slices.ContainsFunc(c.links[h.number].Seals, func(s event.Stand) bool { return s.Creator == h.index })
+	sealed := slices.ContainsFunc(c.links[h.number].Seals, func(s event.RecoveryReport) bool { return s.Creator == h.index })
 	return !sealed && !slices.Contains(h.connected, true)
 }
 

@@ -29,10 +29,10 @@ type epochState struct {
 	notes    epoch.Notes  // the epoch data that is stored on its disk
 	number   uint64       // number of its current epoch
 	domain   event.Domain // domain of that epoch
-	recovery *epoch.Assembly
-	report   event.Stand // its latest recovery report
-	begins   bool        // it may make events although it has lost some
-	checks   uint64      // number of scheduled recovery checks; only the latest one runs
+	recovery *epoch.Recovery
+	report   event.RecoveryReport // its latest recovery report
+	begins   bool                 // it may make events although it has lost some
+	checks   uint64               // number of scheduled recovery checks; only the latest one runs
 }
 
 // memberKeys returns the keys with which members sign their recovery reports. They are the same in all worlds.
@@ -79,9 +79,9 @@ func (h *host) recordConnection(peer int, up bool) {
 	switch {
 	case h.recovery == nil:
 	case up:
-		h.recovery.Came(peer, h.w.now)
+		h.recovery.Connected(peer, h.w.now)
 	default:
-		h.recovery.Left(peer)
+		h.recovery.Disconnected(peer)
 	}
 }
 
@@ -150,9 +150,9 @@ func (h *host) scheduleRecoveryCheck(ns int64) {
 }
 
 // updateReport updates the node's recovery report and returns it. It also reports whether any member needs recovery.
-func (h *host) updateReport() (s event.Stand, concerned bool) {
+func (h *host) updateReport() (s event.RecoveryReport, concerned bool) {
 	now := h.w.now
-	s = h.recovery.Stand(h.self(), now)
+	s = h.recovery.Report(h.self(), now)
 	h.saveRecoveryFlags(s.Forgotten, h.notes.Sealed || s.Sealed())
 	if s.Sealed() {
 		private, _ := memberKeys()
@@ -170,7 +170,7 @@ func (h *host) updateReport() (s event.Stand, concerned bool) {
 
 // endEpochLater ends the epoch if all members have sealed this node's state. It first leaves time for the node's own seal to
 // reach them.
-func (h *host) endEpochLater(told event.Stand) {
+func (h *host) endEpochLater(told event.RecoveryReport) {
 	life := h.life
 	h.w.after(reportGap/2, func() {
 		if h.life != life || !h.up() || h.report.Next != told.Next {
@@ -187,12 +187,12 @@ func (h *host) endEpochLater(told event.Stand) {
 func (h *host) urgent(events []*event.Event) bool {
 	made := slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == h.index })
 	if h.recovery == nil || h.driver.Started() {
-		return made && h.driver.Started() || h.recovery != nil && h.recovery.Settled()
+		return made && h.driver.Started() || h.recovery != nil && h.recovery.Sealing()
 	}
 	if made && h.driver.Status().Memory == driver.Forgotten {
 		h.saveRecoveryFlags(true, h.notes.Sealed)
 	}
-	return h.recovery.Settled()
+	return h.recovery.Sealing()
 }
 
 // saveRecoveryFlags stores what the node must know after a restart.
@@ -245,7 +245,7 @@ func (s *state) beginning(every uint64) (base driver.Snapshot, digest [sha256.Si
 }
 
 // askAll exchanges reports with all peers.
-func (h *host) askAll(s event.Stand) {
+func (h *host) askAll(s event.RecoveryReport) {
 	for peer := range h.w.members {
 		if h.connected[peer] && len(h.w.members[peer].hosts) > 0 {
 			h.request(h.w.members[peer].hosts[0], s)
@@ -254,7 +254,7 @@ func (h *host) askAll(s event.Stand) {
 }
 
 // request exchanges reports with one peer. A peer in a later epoch answers with the links to it.
-func (h *host) request(peer *host, s event.Stand) {
+func (h *host) request(peer *host, s event.RecoveryReport) {
 	w, number, life, peerLife := h.w, h.number, h.life, peer.life
 	w.net.carry(h.index, peer.index, func() {
 		if peer.life != peerLife || !peer.up() || peer.paused {
@@ -267,21 +267,21 @@ func (h *host) request(peer *host, s event.Stand) {
 			case len(links) > 0:
 				h.followLinks(links)
 			case own != nil:
-				h.recovery.Hear(own, w.now)
+				h.recovery.Record(own, w.now)
 			}
 		})
 	})
 }
 
 // answer answers a peer's report. Number is the peer's epoch.
-func (h *host) answer(number uint64, s *event.Stand) (links []epoch.Link, own *event.Stand) {
+func (h *host) answer(number uint64, s *event.RecoveryReport) (links []epoch.Link, own *event.RecoveryReport) {
 	if number < h.number {
 		return h.notes.Links[number:], nil
 	}
 	if number > h.number || h.outdated() || !h.correct && h.w.sc.Stance == Mute {
 		return nil, nil
 	}
-	h.recovery.Hear(s, h.w.now)
+	h.recovery.Record(s, h.w.now)
 	mine, _ := h.updateReport()
 	if !h.correct && h.w.sc.Stance == Restless {
 		mine.Round, mine.Random[0], mine.Next = mine.Round+uint64(h.w.rng.IntN(2)), byte(h.w.rng.Uint32()), event.Domain{}

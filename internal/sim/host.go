@@ -120,7 +120,7 @@ func (h *host) config() driver.Config {
 		// A transport's queue must have room for several messages. If an answer is larger than the queue, it is
 		// dropped with the whole queue every time, and the peer never catches up.
 		Limits:   driver.Limits{KeptEvents: w.sc.Kept, MessageBytes: w.sc.Queue / 4, MessageEvents: h.messageLimit()},
-		Policy:   driver.Policy{Turn: h.roundRobinWait()},
+		Policy:   driver.Policy{RoundRobinWait: h.roundRobinWait()},
 		Mutation: w.sc.DriverMutation,
 
 		Forgotten: h.notes.Forgotten,

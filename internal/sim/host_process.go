@@ -186,6 +186,6 @@ func (h *host) replay(f *diskEvents) {
 	}
 	h.replaying = false
 	for piece := range slices.Chunk(f.older, 64) {
-		h.driver.Recollect(piece)
+		h.driver.RestoreAncient(piece)
 	}
 }

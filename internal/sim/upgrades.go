@@ -43,7 +43,7 @@ type program struct {
 	supports   uint64 // the highest level that the program supports
 	minLevel   uint64 // only programs that support this level can start on the disk
 	promisedAt int64  // consensus time of the last level promise
-	tracker    *level.Roster
+	tracker    *level.Tracker
 	rise       []byte // a transaction that waits to go into an event; nil: none
 }
 
@@ -96,7 +96,7 @@ func (h *host) resetProgram() {
 	if h.w.sc.Upgrade {
 		h.program.rise = nil
 		after := time.Duration(h.w.sc.RiseAfter)
-		h.program.tracker = level.NewRoster(h.index, h.w.sc.Members, h.program.supports, after)
+		h.program.tracker = level.NewTracker(h.index, h.w.sc.Members, h.program.supports, after)
 	}
 }
 
@@ -118,7 +118,7 @@ func (w *World) scheduleLevelChecks(h *host, r *rand.Rand) {
 func (h *host) askLevels(r *rand.Rand) {
 	for _, l := range h.w.check.logs {
 		if o := l.host; o != h && o.up() && h.connected[o.index] {
-			h.program.tracker.Hear(o.index, o.program.tracker.Self(o.clock()), h.clock())
+			h.program.tracker.Record(o.index, o.program.tracker.Self(o.clock()), h.clock())
 		}
 	}
 	h.release()
@@ -131,7 +131,7 @@ func (h *host) askLevels(r *rand.Rand) {
 
 // proposeRise asks each member for its level promise, and after a while submits the level change with the promises that it got.
 func (h *host) proposeRise(next uint64, r *rand.Rand) {
-	promises, life := make([]*event.Word, h.w.sc.Members), h.life
+	promises, life := make([]*event.LevelPromise, h.w.sc.Members), h.life
 	for _, l := range h.w.check.logs {
 		o := l.host
 		h.w.after(r.Int64N(4*h.w.sc.Delay), func() {
@@ -151,9 +151,9 @@ func (h *host) proposeRise(next uint64, r *rand.Rand) {
 }
 
 // promise returns the node's promise for a level, or nil if it cannot make one.
-func (h *host) promise(next uint64) *event.Word {
+func (h *host) promise(next uint64) *event.LevelPromise {
 	p := &h.program
-	if next <= h.state.level || !p.tracker.Give(next, h.clock()) {
+	if next <= h.state.level || !p.tracker.Promise(next, h.clock()) {
 		return nil
 	}
 	if h.w.sc.UpgradeBug != GoesBack {
@@ -163,7 +163,7 @@ func (h *host) promise(next uint64) *event.Word {
 	if h.w.sc.UpgradeBug == RisesEarly && h.index == h.w.sc.Members-1 {
 		h.state.level = next
 	}
-	return &event.Word{Creator: h.index, Level: next, Time: p.promisedAt}
+	return &event.LevelPromise{Creator: h.index, Level: next, Time: p.promisedAt}
 }
 
 // release allows the old program to start again after the node's promise has expired.
@@ -176,7 +176,7 @@ func (h *host) release() {
 // riseTag is the first byte of a transaction that raises the level. Such a transaction differs in length from all others.
 const riseTag = 0xff
 
-func encodeRise(next uint64, promises []*event.Word) []byte {
+func encodeRise(next uint64, promises []*event.LevelPromise) []byte {
 	b := []byte{riseTag, byte(next)}
 	for _, w := range promises {
 		if w != nil {
@@ -186,12 +186,12 @@ func encodeRise(next uint64, promises []*event.Word) []byte {
 	return b
 }
 
-func decodeRise(b []byte) (next uint64, promises []event.Word, ok bool) {
+func decodeRise(b []byte) (next uint64, promises []event.LevelPromise, ok bool) {
 	if len(b) < 2 || b[0] != riseTag {
 		return 0, nil, false
 	}
 	for rest := b[2:]; len(rest) > 0; {
-		w, behind, err := event.DecodeWord(rest)
+		w, behind, err := event.DecodeLevelPromise(rest)
 		if err != nil {
 			return 0, nil, false
 		}
@@ -202,9 +202,9 @@ func decodeRise(b []byte) (next uint64, promises []event.Word, ok bool) {
 
 // rise raises the level if the transaction is a valid rise and the program supports that level.
 func (s *state) rise(b []byte) {
-	genuine := func(*event.Word) bool { return true }
+	genuine := func(*event.LevelPromise) bool { return true }
 	next, promises, ok := decodeRise(b)
-	if ok && next > s.level && next <= s.supports && level.Carried(len(s.sequences), next, s.time, promises, genuine) {
+	if ok && next > s.level && next <= s.supports && level.PromisesSuffice(len(s.sequences), next, s.time, promises, genuine) {
 		s.level = next
 	}
 }

@@ -63,7 +63,7 @@ func TestPurge(t *testing.T) {
 	if got := filesWithSecret(t, dir); len(got) > 0 {
 		t.Errorf("the secret is still in %v", got)
 	}
-	if _, err := tail.Base(); !errors.Is(err, ErrLetGo) {
+	if _, err := tail.Base(); !errors.Is(err, ErrTailDropped) {
 		t.Errorf("the tail's base: %v", err)
 	}
 

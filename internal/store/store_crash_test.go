@@ -162,7 +162,7 @@ func TestNothingFromBeforeABeginning(t *testing.T) {
 		}
 		s.Close()
 	}
-	if err := tail.Records(func([]byte) error { return nil }); !errors.Is(err, ErrLetGo) {
+	if err := tail.Records(func([]byte) error { return nil }); !errors.Is(err, ErrTailDropped) {
 		t.Errorf("a tail from before: %v", err)
 	}
 	if names, err := OS().List(filepath.Join(c.dir, nameLog)); err != nil || !slices.Equal(names, []string{baseName(segment)}) {

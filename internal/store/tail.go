@@ -6,7 +6,7 @@ import (
 )
 
 // ErrTailDropped means that the log after a checkpoint is no longer kept.
-var ErrLetGo = errors.New("the log behind this checkpoint is no longer kept")
+var ErrTailDropped = errors.New("the log behind this checkpoint is no longer kept")
 
 // Tail keeps the log after a checkpoint, even when newer ones exist: its base, and all segments from there on. They stay until Close,
 // unless they exceed Config.TailBytes or maxKept segments. It is safe for concurrent use.
@@ -23,7 +23,7 @@ func (l *Log) keep(segment uint64) (*Tail, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if segment < l.trimmed {
-		return nil, ErrLetGo
+		return nil, ErrTailDropped
 	}
 	t := &Tail{log: l, segment: segment}
 	l.tails[t] = struct{}{}
@@ -71,7 +71,7 @@ func (t *Tail) extent(number uint64) (end int64, more bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, kept := l.tails[t]; !kept {
-		return 0, false, ErrLetGo
+		return 0, false, ErrTailDropped
 	}
 	for _, s := range l.segments {
 		switch s.number {
@@ -87,7 +87,7 @@ func (t *Tail) extent(number uint64) (end int64, more bool, err error) {
 // explain turns the error about a missing file into ErrTailDropped.
 func (t *Tail) explain(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return ErrLetGo
+		return ErrTailDropped
 	}
 	return err
 }

@@ -69,7 +69,7 @@ func TestTailStays(t *testing.T) {
 	if names, err := l.cfg.FS.List(testDir); err != nil || len(names) != 1 {
 		t.Errorf("%q, %v", names, err)
 	}
-	if _, err := readTail(tail); !errors.Is(err, ErrLetGo) {
+	if _, err := readTail(tail); !errors.Is(err, ErrTailDropped) {
 		t.Error(err)
 	}
 }
@@ -86,10 +86,10 @@ func TestTailIsBounded(t *testing.T) {
 		}
 		return nil
 	})
-	if !errors.Is(err, ErrLetGo) || read > 6 {
+	if !errors.Is(err, ErrTailDropped) || read > 6 {
 		t.Errorf("%d records are read, %v", read, err)
 	}
-	if _, err := tail.Base(); !errors.Is(err, ErrLetGo) {
+	if _, err := tail.Base(); !errors.Is(err, ErrTailDropped) {
 		t.Error(err)
 	}
 	if st := l.Stats(); st.Bytes > 2000 || st.Tail > 0 {
@@ -103,7 +103,7 @@ func TestTailOfManySegments(t *testing.T) {
 	for range maxKept + 10 {
 		checkpointed(t, l, [][]byte{{1}})
 	}
-	if _, err := readTail(tail); !errors.Is(err, ErrLetGo) {
+	if _, err := readTail(tail); !errors.Is(err, ErrTailDropped) {
 		t.Error(err)
 	}
 	if names, err := l.cfg.FS.List(testDir); err != nil || len(names) > 2 {
@@ -128,7 +128,7 @@ func TestTailOfTheLate(t *testing.T) {
 	put(t, s, "one")
 	checkpoint(t, s, "base", "meta", map[string][]byte{"a": {2}})
 	put(t, s, "two")
-	if _, err := v.Tail(); !errors.Is(err, ErrLetGo) {
+	if _, err := v.Tail(); !errors.Is(err, ErrTailDropped) {
 		t.Error(err)
 	}
 	all, err := readTail(kept)

@@ -74,7 +74,7 @@ func (t *Tracer) expire() (claims []claim, idle bool) {
 }
 
 // remember keeps a timeline for other nodes to claim, if there is room. The caller holds mu.
-func (t *Tracer) remember(w *Way) {
+func (t *Tracer) remember(w *Timeline) {
 	if t.recentFull.Load() {
 		return
 	}
@@ -94,7 +94,7 @@ func (t *Tracer) forgetOldest() {
 }
 
 // timelineOf returns the existing timeline of an ordered message, or a new one. The caller holds mu.
-func (t *Tracer) timelineOf(k key) *Way {
+func (t *Tracer) timelineOf(k key) *Timeline {
 	for _, r := range t.recordings {
 		if w := r.ordered[k]; w != nil {
 			return w
@@ -103,7 +103,7 @@ func (t *Tracer) timelineOf(k key) *Way {
 	if w := t.recent[k]; w != nil {
 		return w
 	}
-	return &Way{tracer: t, key: k}
+	return &Timeline{tracer: t, key: k}
 }
 
 // claimHere adds the timelines that another node has claimed to the trace. If Tracer.recent had no room for a message, only the steps

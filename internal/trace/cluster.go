@@ -45,7 +45,7 @@ type Tracer struct {
 
 	mu         sync.Mutex
 	recordings []*recording           // the oldest first; guarded by mu
-	recent     map[key]*Way           // timelines that other nodes may still claim; guarded by mu
+	recent     map[key]*Timeline      // timelines that other nodes may still claim; guarded by mu
 	expiring   container.FIFO[expiry] // when the entries of recent expire, oldest first; guarded by mu
 }
 
@@ -54,7 +54,7 @@ type Pool func() (waiting int, applied uint64)
 
 // New returns a Tracer and registers its RPCs. The caller must also call Run.
 func New(members *rpc.Members, g *graph.Recorder, pool Pool) *Tracer {
-	t := &Tracer{members: members, graph: g, pool: pool, wakes: pace.NewSignal(), recent: map[key]*Way{}}
+	t := &Tracer{members: members, graph: g, pool: pool, wakes: pace.NewSignal(), recent: map[key]*Timeline{}}
 	t.start = rpc.Define(members, "trace.start", t.startHere)
 	t.drain = rpc.Define(members, "trace.settle", t.drainHere)
 	t.begin = rpc.Define(members, "trace.begin", t.beginHere)

@@ -41,7 +41,7 @@ func inPair(t *testing.T, script func(p *pair)) {
 				return io.NopCloser(&answer), tracers[peer].members.Serve(ctx, self, request, &answer)
 			}
 			var g *graph.Recorder
-			g = graph.NewRecorder(self, func() { go g.Turn(consensus.New(consensus.Config{Members: 1}), nil, nil) })
+			g = graph.NewRecorder(self, func() { go g.Record(consensus.New(consensus.Config{Members: 1}), nil, nil) })
 			tracers[self] = New(rpc.New(rpc.Config{Self: self, Numbers: func() []int { return []int{0, 2, 5} }, Request: request}), g, pool)
 			go tracers[self].Run(t.Context())
 		}
@@ -60,7 +60,7 @@ func (p *pair) start(s Spec) {
 func (p *pair) pass(payload string, receivers ...string) {
 	p.index++
 	m, from := &replica.Message{Topic: "a/b", Payload: []byte(payload)}, Client{"pub", netip.MustParseAddr("192.0.2.7")}
-	p.a.Ordered(&Publication{Message: m, From: from, Index: p.index, Way: p.a.Received(m, from)})
+	p.a.Ordered(&Publication{Message: m, From: from, Index: p.index, Timeline: p.a.Received(m, from)})
 	there := &Publication{Message: m, From: Client{ID: from.ID}, Index: p.index}
 	p.b.Ordered(there)
 	for _, id := range receivers {

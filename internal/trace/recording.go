@@ -24,9 +24,9 @@ type recording struct {
 
 	// Guarded by Tracer.mu.
 	from, until time.Time
-	ordered     map[key]*Way
-	unordered   map[key]*Way // messages that were refused, or still wait to be ordered
-	unclaimed   []key        // ordered messages for which the other nodes have not been sent a claim yet
+	ordered     map[key]*Timeline
+	unordered   map[key]*Timeline // messages that were refused, or still wait to be ordered
+	unclaimed   []key             // ordered messages for which the other nodes have not been sent a claim yet
 }
 
 func (r *recording) describe() Trace {
@@ -48,7 +48,7 @@ func (r *recording) stop() {
 
 // keep adds a timeline that the trace selects, unless the trace is full, stopped or warming up. It reports whether the trace
 // has the timeline.
-func (r *recording) keep(w *Way) bool {
+func (r *recording) keep(w *Timeline) bool {
 	switch {
 	case r.ordered[w.key] != nil || r.unordered[w.key] != nil:
 	case r.stopped.Load() || r.warmsUp():
@@ -66,7 +66,7 @@ func (r *recording) keep(w *Way) bool {
 
 // add adds the timeline of an ordered message. Beyond the limit it drops the latest message. So all nodes end up with the same
 // messages, although they start at different positions in the stream.
-func (r *recording) add(w *Way) {
+func (r *recording) add(w *Timeline) {
 	r.ordered[w.key] = w
 	if len(r.ordered) > r.MaxMessages {
 		delete(r.ordered, slices.MaxFunc(slices.Collect(maps.Keys(r.ordered)), key.compare))

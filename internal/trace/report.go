@@ -59,14 +59,14 @@ func (t *Tracer) readHere(_ context.Context, name *string) (*report, error) {
 	return r, nil
 }
 
-func (t *Tracer) copyOf(name string) (trace Trace, timelines []Way, found bool) {
+func (t *Tracer) copyOf(name string) (trace Trace, timelines []Timeline, found bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r := t.named(name)
 	if r == nil {
 		return Trace{}, nil, false
 	}
-	timelines = make([]Way, 0, len(r.ordered)+len(r.unordered))
+	timelines = make([]Timeline, 0, len(r.ordered)+len(r.unordered))
 	for _, w := range slices.AppendSeq(slices.Collect(maps.Values(r.ordered)), maps.Values(r.unordered)) {
 		timelines = append(timelines, *w)
 	}

@@ -19,11 +19,11 @@ type Client struct {
 
 // Publication is a message while the broker handles it.
 type Publication struct {
-	Message *replica.Message
-	From    Client
-	Index   uint64 // position in the ordered stream; 0 if it has none
-	Part    int    // how many messages the same transaction has published before it, such as wills
-	Way     *Way   // nil while the message is not followed
+	Message  *replica.Message
+	From     Client
+	Index    uint64    // position in the ordered stream; 0 if it has none
+	Part     int       // how many messages the same transaction has published before it, such as wills
+	Timeline *Timeline // nil while the message is not followed
 }
 
 // key identifies an ordered message on all nodes. For a message that is not ordered, it is only valid on one node.
@@ -46,19 +46,19 @@ func (p *Publication) key() key {
 func (t *Tracer) On() bool { return t != nil && t.active.Load() != nil }
 
 // Received is called for each PUBLISH. It returns the message's timeline, or nil if no trace can want it.
-func (t *Tracer) Received(m *replica.Message, from Client) *Way {
+func (t *Tracer) Received(m *replica.Message, from Client) *Timeline {
 	if !t.mayWant(m.Topic, from) {
 		return nil
 	}
 	p := Publication{Message: m, From: from}
 	t.offer(&p, from)
-	p.Way.Mark(Received, "")
-	return p.Way
+	p.Timeline.Mark(Received, "")
+	return p.Timeline
 }
 
 // Ordered is called for each message that has been applied. It sets p.Timeline if a trace may want the message.
 func (t *Tracer) Ordered(p *Publication) {
-	if p.Way != nil || p.Index <= t.claimed.Load() || t.mayWant(p.Message.Topic, p.From) {
+	if p.Timeline != nil || p.Index <= t.claimed.Load() || t.mayWant(p.Message.Topic, p.From) {
 		t.offer(p, p.From)
 	}
 }
@@ -71,11 +71,11 @@ func (t *Tracer) Delivery(p *Publication, to Client) *Delivery {
 		if named {
 			room = 2 * maxReceivers // the traced client is recorded even if other receivers have reached the limit
 		}
-		if (named || p.Way == nil && r.selectsTopic(p.Message.Topic)) && !r.stopped.Load() {
+		if (named || p.Timeline == nil && r.selectsTopic(p.Message.Topic)) && !r.stopped.Load() {
 			t.offer(p, to)
 		}
 	}
-	return p.Way.deliver(to.ID, room)
+	return p.Timeline.deliver(to.ID, room)
 }
 
 func (t *Tracer) actives() []*recording {
@@ -113,7 +113,7 @@ func (t *Tracer) offer(p *Publication, c Client) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.attachTimeline(p)
-	w, m := p.Way, p.Message
+	w, m := p.Timeline, p.Message
 	w.carriedBy(carrier)
 	if w.content.Topic == "" || p.From.ID != "" { // a hook may have changed the message since it was received
 		w.content = Content{Topic: graph.Clip(m.Topic), ClientID: graph.Clip(p.From.ID), QoS: m.QoS, Retain: m.Retain, Size: len(m.Payload)}
@@ -127,12 +127,12 @@ func (t *Tracer) offer(p *Publication, c Client) {
 
 // attachTimeline sets p.Timeline, and stores it under the message's key. The caller holds mu.
 func (t *Tracer) attachTimeline(p *Publication) {
-	switch w := p.Way; {
+	switch w := p.Timeline; {
 	case w == nil && p.Index == 0:
-		p.Way = &Way{tracer: t, key: key{Tag: t.serial.Add(1)}}
+		p.Timeline = &Timeline{tracer: t, key: key{Tag: t.serial.Add(1)}}
 	case w == nil:
-		p.Way = t.timelineOf(p.key())
-		t.remember(p.Way)
+		p.Timeline = t.timelineOf(p.key())
+		t.remember(p.Timeline)
 	case w.key.Index != p.Index: // this node received the message, which is ordered now
 		waiting := w.key
 		w.key = p.key()

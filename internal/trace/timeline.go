@@ -15,7 +15,7 @@ const (
 )
 
 // Timeline records the steps that one node has taken with a message. The methods of a nil Timeline do nothing.
-type Way struct {
+type Timeline struct {
 	tracer *Tracer
 
 	// Guarded by tracer.mu. Elements of the slices never change, so a copy of the Timeline can be read without the lock.
@@ -37,7 +37,7 @@ type mark struct {
 }
 
 // Mark records a step on the publisher's node.
-func (w *Way) Mark(kind Kind, detail string) {
+func (w *Timeline) Mark(kind Kind, detail string) {
 	if w == nil {
 		return
 	}
@@ -47,7 +47,7 @@ func (w *Way) Mark(kind Kind, detail string) {
 }
 
 // Packed records that an event of this node carries the message.
-func (w *Way) Packed(id event.ID) {
+func (w *Timeline) Packed(id event.ID) {
 	if w == nil {
 		return
 	}
@@ -58,7 +58,7 @@ func (w *Way) Packed(id event.ID) {
 }
 
 // carriedBy adds an event, unless it is nil or known. The caller holds tracer.mu.
-func (w *Way) carriedBy(v *graph.Vertex) {
+func (w *Timeline) carriedBy(v *graph.Vertex) {
 	if v != nil && !slices.Contains(w.events, v) {
 		w.events = append(w.events[max(0, len(w.events)+1-maxEvents):], v)
 	}
@@ -66,13 +66,13 @@ func (w *Way) carriedBy(v *graph.Vertex) {
 
 // Delivery is the part of a Timeline that concerns one receiver. The methods of a nil Delivery do nothing.
 type Delivery struct {
-	timeline *Way
+	timeline *Timeline
 	receiver string
 	last     Kind // guarded by timeline.tracer.mu
 }
 
 // deliver returns a new Delivery, or nil if the timeline already has the given number of receivers.
-func (w *Way) deliver(receiver string, most int) *Delivery {
+func (w *Timeline) deliver(receiver string, most int) *Delivery {
 	if w == nil {
 		return nil
 	}

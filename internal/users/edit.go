@@ -110,7 +110,7 @@ func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {
 		return nil, newFileMode, nil
 	}
 	if err == nil {
-		data, err = files.Users.Read(path)
+		data, err = files.UsersLimit.Read(path)
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("read users: %w", err)
@@ -120,7 +120,7 @@ func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {
 
 // replace validates the new content before writing it: a record cannot follow `users = { … }`, for example.
 func replace(path string, data []byte, mode fs.FileMode) error {
-	if err := files.Users.Check(path, int64(len(data))); err != nil {
+	if err := files.UsersLimit.Check(path, int64(len(data))); err != nil {
 		return fmt.Errorf("with the new record: %w", err)
 	}
 	if _, err := parseAccounts(path, data); err != nil {
@@ -146,7 +146,7 @@ type Entry struct {
 
 // List returns the users in the file, sorted by name.
 func List(path string) ([]Entry, error) {
-	data, err := files.Users.Read(path)
+	data, err := files.UsersLimit.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("read users: %w", err)
 	}

@@ -85,7 +85,7 @@ func (s *Store) Explain(q *Question) (may bool, why string) {
 }
 
 // CanExplain reports whether Explain can answer without a running node. It cannot for $queue/<name> if the queue's filter matters.
-func (s *Store) Settles(q *Question) bool {
+func (s *Store) CanExplain(q *Question) bool {
 	queue, filter, _ := topic.ParseQueue(q.Topic)
 	if !q.Joins() || filter != "" {
 		return true

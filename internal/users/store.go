@@ -42,7 +42,7 @@ type Store struct {
 	accounts    atomic.Pointer[accounts]
 	permissions atomic.Pointer[permissions]
 	watcher     *files.Watcher
-	files       []*files.Content // used by Run after Open
+	files       []*files.ConfigFile // used by Run after Open
 }
 
 // Open reads the files. Errors about their content name the file and the line.
@@ -51,15 +51,15 @@ func Open(c Config) (*Store, error) {
 	s.Live = func(user string) *Rules { return s.permissions.Load().of(user) }
 	s.accounts.Store(&accounts{})
 	s.permissions.Store(&permissions{file: c.PermissionsFile, others: &Rules{otherwise: check{allow: true}}})
-	s.files = []*files.Content{
-		files.NewUsersContent(c.UsersFile, s.log, func(data []byte) error {
+	s.files = []*files.ConfigFile{
+		files.NewUsersFile(c.UsersFile, s.log, func(data []byte) error {
 			a, err := parseAccounts(c.UsersFile, data)
 			if err == nil {
 				s.accounts.Store(a)
 			}
 			return err
 		}),
-		files.NewUsersContent(c.PermissionsFile, s.log, func(data []byte) error {
+		files.NewUsersFile(c.PermissionsFile, s.log, func(data []byte) error {
 			p, err := parsePermissions(c.PermissionsFile, data)
 			if err == nil {
 				s.permissions.Store(p)

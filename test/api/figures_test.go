@@ -33,11 +33,11 @@ var figures = flag.Bool("figures", false, "measure lists and pages with 100,000 
 // many sockets. For the same reason a node may admit fewer than its quarter: the rest are sessions without a connection.
 func TestFigures(t *testing.T) {
 	if !*figures {
-		t.Skip("make api-figures runs it")
+		t.Skip("make bench OF=api runs it")
 	}
 	const clients, token = 100_000, "a-token-for-the-figures"
 	c := foxmqtest.Start(t, 4, func(o *foxmq.Options) { o.AdminAddr, o.AdminToken = "127.0.0.1:0", token })
-	asleep := clients - 4*listener.Affordable(clients/4, zap.NewNop())
+	asleep := clients - 4*listener.ConnectionLimit(clients/4, zap.NewNop())
 	if asleep > 0 {
 		asleep += 4000 // room for those that are still leaving
 	}

@@ -74,7 +74,7 @@ func (s *site) disk() (bytes int64) {
 // TestKafkaRate prints how fast four nodes order without a bridge, and how fast the same messages are committed in Kafka.
 func TestKafkaRate(t *testing.T) {
 	if !*full {
-		t.Skip("make bridges")
+		t.Skip("make bench OF=bridges")
 	}
 	const publishers, each = 8, 75_000
 	s, kafka, payload := start(t, 4), sides.Kafka(t), fmt.Sprintf("%0100d", 0)

@@ -1,4 +1,4 @@
-// Package bridges_test runs bridges on real nodes against real servers. With -full, the tests have the sizes of `make bridges`.
+// Package bridges_test runs bridges on real nodes against real servers. With -full, the tests have the sizes of `make bench OF=bridges`.
 package bridges_test
 
 import (

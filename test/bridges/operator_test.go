@@ -246,7 +246,7 @@ func TestStreamIsGone(t *testing.T) {
 // The owner is replaced by a node with an empty disk, which is then the only one with the secret.
 func TestNewcomerFetchesTheBacklog(t *testing.T) {
 	if !*full {
-		t.Skip("make bridges")
+		t.Skip("make bench OF=bridges")
 	}
 	s, hook := start(t, 4), sides.Webhook(t)
 	hook.Stop()

@@ -20,7 +20,7 @@ import (
 // node's record must be a prefix.
 //
 // FOXMQ_SEED repeats one seed; FOXMQ_LONG runs 100 seeds instead of 3; FOXMQ_FAILOVER sets their number. Each run
-// tells how long order paused, as a survivor's subscriber saw it (make bench-failover).
+// tells how long order paused, as a survivor's subscriber saw it (make bench OF=failover).
 func TestKillOneOfFour(t *testing.T) {
 	var pauses []time.Duration
 	for _, seed := range killSeeds() {

@@ -98,7 +98,7 @@ func TestWhoGetsAReceipt(t *testing.T) {
 	})
 	link := func(node int, user, id string) client.Link {
 		return client.Link{
-			Options: client.Options{Username: user, Password: user, ClientID: id, Places: true},
+			Options: client.Options{Username: user, Password: user, ClientID: id, Positions: true},
 			Dial:    func(context.Context) (net.Conn, error) { return net.Dial("tcp", c.Addr(node)) },
 		}
 	}

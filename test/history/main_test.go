@@ -39,14 +39,14 @@ func subscribe(t *testing.T, nodes []*cluster.Node, o client.Options, s mqtt.Sub
 		turn++
 		return new(net.Dialer).DialContext(ctx, "tcp", nodes[turn%len(nodes)].MQTT)
 	}
-	subscriber := client.NewSubscriber(client.Link{Dial: dial, Options: o}, client.Feed{Filters: []mqtt.Subscription{s}, Places: true, From: from})
+	subscriber := client.NewSubscriber(client.Link{Dial: dial, Options: o}, client.Feed{Filters: []mqtt.Subscription{s}, Positions: true, From: from})
 	t.Cleanup(subscriber.Close)
 	return subscriber
 }
 
-func placeOf(p *mqtt.Publish) client.Place {
+func placeOf(p *mqtt.Publish) client.Position {
 	f, _ := mqtt.ParseForward(p.Forward)
-	return client.TakePlace(&f)
+	return client.TakePosition(&f)
 }
 
 // run runs the program, and returns what it prints.

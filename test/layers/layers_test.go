@@ -30,6 +30,9 @@ var apart = map[string][]string{
 var pure = regexp.MustCompile(`^internal/(consensus(/driver|/reference)?|cluster/(epoch|level|membership)|` +
 	`replica(/[^l].*|/leaf|/lthash)?|broker/session|util/(merkle|share))$`)
 
+// plain are the other packages of the project that a pure one may import.
+var plain = regexp.MustCompile(`^internal/(consensus/event|mqtt(/topic)?|replica/loss|util/(codec|container))$`)
+
 // impure says why a pure package may not have an import.
 var impure = map[string]string{
 	"net":             "the core does no I/O",
@@ -114,6 +117,8 @@ func TestCoreIsPure(t *testing.T) {
 		for _, other := range imported {
 			if why, bad := impure[other]; bad {
 				t.Errorf("%s imports %s: %s", name, other, why)
+			} else if folder(other) != "" && !pure.MatchString(other) && !plain.MatchString(other) {
+				t.Errorf("%s imports %s, which is not known to be pure", name, other)
 			}
 		}
 	}

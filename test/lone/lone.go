@@ -19,7 +19,7 @@ import (
 type Node struct {
 	Addr string // where it listens, on loopback TCP; the same after Restart
 
-	inside *listener.Inside // outlives the servers
+	inside *listener.Handoff // outlives the servers
 
 	mu      sync.Mutex
 	cluster *foxmqtest.Cluster // guarded by mu
@@ -39,7 +39,7 @@ func StartRisen(t testing.TB) *Node {
 
 func start(t testing.TB, change ...func(*foxmq.Options)) *Node {
 	t.Helper()
-	n := &Node{inside: listener.NewInside(), cluster: foxmqtest.Start(t, 1, change...)}
+	n := &Node{inside: listener.NewHandoff(), cluster: foxmqtest.Start(t, 1, change...)}
 	n.Addr = n.cluster.Addr(0)
 	n.serve()
 	t.Cleanup(n.inside.Close)
@@ -73,7 +73,7 @@ func (n *Node) End() {
 // Dial connects within the process, as the embedding program with that name. With the name "" it connects as an ordinary client.
 func (n *Node) Dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
-	if err := n.inside.Take(ctx, theirs); err != nil {
+	if err := n.inside.Offer(ctx, theirs); err != nil {
 		return nil, err
 	}
 	return ours, nil

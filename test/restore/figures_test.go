@@ -31,7 +31,7 @@ const (
 // of these nodes, or a third one, writes a backup. The rows alternate, since machines are noisy.
 func TestFigures(t *testing.T) {
 	if !*figures {
-		t.Skip("it takes minutes; see make backup-figures")
+		t.Skip("it takes minutes; see make bench OF=backup")
 	}
 	c := cluster.New(t, cluster.Config{Nodes: 4})
 	fill(t, c)

@@ -162,7 +162,7 @@ func record(n int) connector.Record {
 	key := fmt.Sprint("k/", n%7)
 	return connector.Record{
 		Message: connector.Message{Topic: key, Payload: []byte(strconv.Itoa(n)), QoS: 1},
-		Place:   connector.Place{Index: uint64(n), Event: [8]byte{0xab}}, Time: time.Now(), Key: key, Target: "out", ClientID: "alice",
+		ID:      connector.RecordID{Index: uint64(n), Event: [8]byte{0xab}}, Time: time.Now(), Key: key, Target: "out", ClientID: "alice",
 	}
 }
 
@@ -175,7 +175,7 @@ func records(first, last int) (all []connector.Record) {
 
 // trySend repeats what was held back. It returns the indexes that were refused, and the first other failure.
 func trySend(t *testing.T, conn connector.Conn, batch ...connector.Record) (refused []uint64, _ error) {
-	for through := batch[len(batch)-1].Place; len(batch) > 0; {
+	for through := batch[len(batch)-1].ID; len(batch) > 0; {
 		outcomes, err := conn.Send(kit.Context(t), batch, through)
 		if err != nil {
 			return nil, err
@@ -184,7 +184,7 @@ func trySend(t *testing.T, conn connector.Conn, batch ...connector.Record) (refu
 		for i, r := range batch {
 			switch err := outcomes[i]; {
 			case connector.Refused(err):
-				refused = append(refused, r.Place.Index)
+				refused = append(refused, r.ID.Index)
 			case errors.Is(err, connector.ErrUnsent):
 				rest = append(rest, r)
 			case err != nil:
@@ -210,7 +210,7 @@ func arrived(t *testing.T, s Server, batch ...connector.Record) {
 	kit.Await(t, fmt.Sprint(len(batch), " records to arrive"), func() bool { return len(s.Read()) >= len(batch) })
 	got, want := map[string][]int{}, map[string][]int{}
 	for _, r := range batch {
-		want[r.Key] = append(want[r.Key], int(r.Place.Index))
+		want[r.Key] = append(want[r.Key], int(r.ID.Index))
 	}
 	for _, g := range s.Read() {
 		n, _ := strconv.Atoi(g.Payload)

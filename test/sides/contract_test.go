@@ -66,7 +66,7 @@ func TestKeysKeepTheirOrder(t *testing.T) {
 		batch[1499].QoS, batch[5].QoS = 0, 2
 		for part := range slices.Chunk(batch, 1499) {
 			send(t, conn, part...)
-			arrived(t, s, batch[:part[len(part)-1].Place.Index]...)
+			arrived(t, s, batch[:part[len(part)-1].ID.Index]...)
 		}
 	})
 }
@@ -132,7 +132,7 @@ func TestThePlaceIsCommittedWithTheRecords(t *testing.T) {
 			r.Target = target
 			send(t, conn, r)
 			conn = b.dial()
-			equal(t, conn.Committed(), r.Place)
+			equal(t, conn.Committed(), r.ID)
 		}
 	})
 }
@@ -143,7 +143,7 @@ func TestAnAbsentServerIsNoRefusal(t *testing.T) {
 		s.Slow(time.Hour)
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
-		outcomes, err := conn.Send(ctx, records(1, 2), connector.Place{})
+		outcomes, err := conn.Send(ctx, records(1, 2), connector.RecordID{})
 		fails(t, err, "")
 		equal(t, slices.Contains(outcomes, nil) || slices.ContainsFunc(outcomes, connector.Refused), false)
 		b.set(`timeout = "50ms"`)
@@ -232,7 +232,7 @@ func TestThereAndBack(t *testing.T) {
 
 		m := there.expect("1")[0]
 		got, via := m.Forwarded("c2")
-		f.UserProperties = f.UserProperties.Add(connector.OriginMark, r.Place.String())
+		f.UserProperties = f.UserProperties.Add(connector.OriginMark, r.ID.String())
 		equal(t, []any{got, via, m.Topic, m.Retain, m.HasExpiry}, []any{f, "c1,c2", "out", true, true})
 		end := record(8)
 		r.Message, r.Target, end.Target = m.Message, "back", "back"

@@ -24,8 +24,8 @@ type reports struct {
 func (b *bridge) listen() *reports {
 	r := &reports{t: b.t}
 	var losses []string
-	b.Troubles = func(subject string, cause error) { r.Store(subject, fmt.Sprint(cause)) }
-	b.Losses = func(subject string, count uint64) {
+	b.OnProblem = func(subject string, cause error) { r.Store(subject, fmt.Sprint(cause)) }
+	b.OnLoss = func(subject string, count uint64) {
 		losses = append(losses, fmt.Sprint(subject, ": ", count))
 		r.Store("losses", fmt.Sprint(losses))
 	}

@@ -85,10 +85,10 @@ func TestKafkaStoresThePlacesOfTopicsThatPass(t *testing.T) {
 		_, err := trySend(t, conn, batch[1:]...)
 		fails(t, err, "topic missing")
 		conn = b.dial()
-		equal(t, conn.Committed(), batch[0].Place)
-		equal(t, conn.(connector.Passer).Ahead(), map[string]connector.Place{"out": batch[3].Place, "other": batch[4].Place})
+		equal(t, conn.Committed(), batch[0].ID)
+		equal(t, conn.(connector.PartialCommitter).TargetPositions(), map[string]connector.RecordID{"out": batch[3].ID, "other": batch[4].ID})
 		b.Rules = "by which the record that waits goes to out"
-		equal(t, len(b.dial().(connector.Passer).Ahead()), 0)
+		equal(t, len(b.dial().(connector.PartialCommitter).TargetPositions()), 0)
 	})
 }
 
@@ -109,7 +109,7 @@ func TestKafkaPassesForbiddenTopics(t *testing.T) {
 	b.Cluster = "c1"
 	batch := records(1, 4)
 	batch[0].Target, batch[1].Target, batch[2].Target = "readable", "writable", "hidden"
-	outcomes, err := b.dial().Send(kit.Context(t), batch, batch[3].Place)
+	outcomes, err := b.dial().Send(kit.Context(t), batch, batch[3].ID)
 	must(t, errors.Join(err, outcomes[3]))
 	for i, want := range []string{"permission Write", "permission Read", "TOPIC_AUTHORIZATION_FAILED"} {
 		fails(t, outcomes[i], want)
@@ -224,7 +224,7 @@ func TestKafkaRefusesTheCompression(t *testing.T) {
 	each(t, "kafka plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
 		for _, code := range []*kerr.Error{kerr.UnsupportedForMessageFormat, kerr.UnsupportedCompressionType} {
 			fault := s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: code, Count: -1})
-			outcomes, err := b.dial().Send(kit.Context(t), records(1, 1), record(1).Place)
+			outcomes, err := b.dial().Send(kit.Context(t), records(1, 1), record(1).ID)
 			fails(t, err, "set the key compression to none")
 			equal(t, outcomes, connector.Unsent(1))
 			fault.Remove()
@@ -241,9 +241,9 @@ func TestKafkaRefusesTheUserAndNoRecord(t *testing.T) {
 		} {
 			conn := b.dial()
 			fault := s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{key}, Err: code, Count: -1})
-			outcomes, err := conn.Send(kit.Context(t), records(1, 1), record(1).Place)
+			outcomes, err := conn.Send(kit.Context(t), records(1, 1), record(1).ID)
 			fails(t, errors.Join(err, outcomes[0]), code.Message)
-			equal(t, connector.Settled(outcomes[0]), false)
+			equal(t, connector.Finished(outcomes[0]), false)
 			fault.Remove()
 		}
 		send(t, b.dial(), record(1))
@@ -277,7 +277,7 @@ func TestLibrdkafkaMock(t *testing.T) {
 			equal(t, string(out), "1\n2\n3\n")
 			b.from("out")
 			b.Cluster = "c2"
-			b.Troubles = func(subject string, cause error) {
+			b.OnProblem = func(subject string, cause error) {
 				if cause != nil {
 					t.Errorf("%s: %v", subject, cause)
 				}
@@ -323,7 +323,7 @@ func TestKafkaIsNotReadyAtOnce(t *testing.T) {
 		}
 		send(t, b.dial(), records(1, 20)...)
 		s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetFetch}, Err: kerr.UnstableOffsetCommit})
-		equal(t, b.dial().Committed(), record(20).Place)
+		equal(t, b.dial().Committed(), record(20).ID)
 		arrived(t, s, records(1, 20)...)
 	})
 }
@@ -375,7 +375,7 @@ func BenchmarkKafka(b *testing.B) {
 	defer conn.Close()
 	batch := records(1, 1000)
 	for b.Loop() {
-		_, err := conn.Send(b.Context(), batch, connector.Place{})
+		_, err := conn.Send(b.Context(), batch, connector.RecordID{})
 		must(b, err)
 	}
 }

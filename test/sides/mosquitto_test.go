@@ -108,7 +108,7 @@ func TestTextsThatWouldCloseTheConnection(t *testing.T) {
 		equal(t, send(t, conn, batch[:4]...), []uint64{1, 2, 3})
 		arrived(t, s, batch[3])
 		batch[4].Target = strings.Repeat("a/", 300) // too many levels
-		outcomes, err := conn.Send(kit.Context(t), batch[4:], connector.Place{})
+		outcomes, err := conn.Send(kit.Context(t), batch[4:], connector.RecordID{})
 		if !connector.Refused(outcomes[0]) {
 			t.Errorf("got %v and %v, want a refusal", outcomes, err)
 		}

@@ -28,7 +28,7 @@ func TestRedisRightsAndMemory(t *testing.T) {
 		_, err := trySend(t, conn, record(4))
 		fails(t, err, "OOM")
 		s.do("CONFIG", "SET", "maxmemory", 0)
-		equal(t, b.dial().Committed(), batch[2].Place)
+		equal(t, b.dial().Committed(), batch[2].ID)
 		arrived(t, s, batch[0], batch[2])
 	})
 }
@@ -49,7 +49,7 @@ func TestRedisPassesAKeyThatMayOnlyBeRead(t *testing.T) {
 		arrived(t, s, batch[0], batch[2])
 		for _, rules := range [][]any{{"resetkeys", "%R~*"}, {"resetkeys"}, {"allkeys", "-xadd"}} {
 			s.login(b, rules...)
-			outcomes, err := conn.Send(kit.Context(t), records(4, 4), record(4).Place)
+			outcomes, err := conn.Send(kit.Context(t), records(4, 4), record(4).ID)
 			fails(t, err, "NOPERM")
 			equal(t, outcomes, connector.Unsent(1))
 		}
@@ -61,13 +61,13 @@ func TestRedisStoresThePlacesOfStreamsThatPass(t *testing.T) {
 		conn, batch := b.dial(), records(3, 5)
 		batch[2].Target = "other"
 		send(t, conn, record(1))
-		_, err := conn.Send(kit.Context(t), batch, connector.Place{})
+		_, err := conn.Send(kit.Context(t), batch, connector.RecordID{})
 		must(t, err)
 		conn = b.dial()
-		equal(t, conn.Committed(), record(1).Place)
-		equal(t, conn.(connector.Passer).Ahead(), map[string]connector.Place{"out": batch[1].Place, "other": batch[2].Place})
+		equal(t, conn.Committed(), record(1).ID)
+		equal(t, conn.(connector.PartialCommitter).TargetPositions(), map[string]connector.RecordID{"out": batch[1].ID, "other": batch[2].ID})
 		b.Rules = "others"
-		equal(t, len(b.dial().(connector.Passer).Ahead()), 0)
+		equal(t, len(b.dial().(connector.PartialCommitter).TargetPositions()), 0)
 	})
 }
 

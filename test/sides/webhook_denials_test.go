@@ -24,9 +24,9 @@ func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
 			var requests atomic.Int64
 			s.Answer(func(Got) int { requests.Add(1); return status })
 			for range 3 {
-				outcomes, err := conn.Send(t.Context(), batch, connector.Place{})
+				outcomes, err := conn.Send(t.Context(), batch, connector.RecordID{})
 				must(t, err)
-				if n := requests.Swap(0); n > 64 || slices.ContainsFunc(outcomes, connector.Settled) {
+				if n := requests.Swap(0); n > 64 || slices.ContainsFunc(outcomes, connector.Finished) {
 					t.Fatalf("status %d: %d requests with the outcomes %v", status, n, outcomes)
 				}
 			}
@@ -44,7 +44,7 @@ func TestWebhookFindsWhatIsForbidden(t *testing.T) {
 			return http.StatusOK
 		})
 		refused := func(batch ...connector.Record) (n int) {
-			outcomes, err := conn.Send(t.Context(), batch, connector.Place{})
+			outcomes, err := conn.Send(t.Context(), batch, connector.RecordID{})
 			must(t, err)
 			return len(slices.DeleteFunc(outcomes, func(o error) bool { return !connector.Refused(o) }))
 		}
@@ -75,7 +75,7 @@ func TestWebhookRetryAfter(t *testing.T) {
 			w.WriteHeader(http.StatusTooManyRequests)
 		}))
 		t.Cleanup(s.Close)
-		outcomes, err := newBridge(t, "webhook", `url = "`+s.URL+`"; max-requests = 1`).dial().Send(t.Context(), records(1, 7), connector.Place{})
+		outcomes, err := newBridge(t, "webhook", `url = "`+s.URL+`"; max-requests = 1`).dial().Send(t.Context(), records(1, 7), connector.RecordID{})
 		must(t, err)
 		wait, waits := errors.AsType[*connector.Wait](outcomes[0])
 		if waits != (want > 0) || waits && (wait.For != want || requests.Load() != 1) {

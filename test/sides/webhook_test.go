@@ -66,7 +66,7 @@ func TestWebhookStatuses(t *testing.T) {
 				}
 				return http.StatusAccepted
 			})
-			outcomes, err := conn.Send(t.Context(), []connector.Record{record(1), record(8)}, connector.Place{})
+			outcomes, err := conn.Send(t.Context(), []connector.Record{record(1), record(8)}, connector.RecordID{})
 			must(t, err)
 			fails(t, outcomes[0], fmt.Sprint("HTTP ", status))
 			equal(t, connector.Refused(outcomes[0]), final)

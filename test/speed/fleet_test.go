@@ -23,7 +23,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestFleet is make bench-fleet.
+// TestFleet is make bench OF=fleet.
 func TestFleet(t *testing.T) {
 	needFigures(t)
 	targets := []target{foxmq("four", "four nodes", *program, 4), foxmq("one", "one node", *program, 1)}
@@ -32,7 +32,7 @@ func TestFleet(t *testing.T) {
 			return broker{} // it needs its password file first
 		}})
 	}
-	report(t, "bench-fleet", "one run", compare(t, fleetTrials, targets))
+	report(t, "bench OF=fleet", "one run", compare(t, fleetTrials, targets))
 }
 
 var (

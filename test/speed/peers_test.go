@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
-// TestPeers is make bench-peers.
+// TestPeers is make bench OF=peers.
 func TestPeers(t *testing.T) {
 	needFigures(t)
 	limitGenerator(t)
@@ -28,14 +28,14 @@ func TestPeers(t *testing.T) {
 	if *other != "" {
 		targets = append(targets, foxmq("other-four", "other, four nodes", *other, 4), foxmq("other-one", "other, one node", *other, 1))
 	}
-	report(t, "bench-peers", setup, compare(t, peerTrials, targets))
+	report(t, "bench OF=peers", setup, compare(t, peerTrials, targets))
 }
 
 // version returns the version of the broker's module in one of the programs of the directory peers.
 func version(t *testing.T, name string) string {
 	info, err := buildinfo.ReadFile(filepath.Join(*binDir, name))
 	if err != nil {
-		t.Fatalf("%v; make bench-peers builds it", err)
+		t.Fatalf("%v; make bench OF=peers builds it", err)
 	}
 	for _, module := range info.Deps {
 		if strings.Contains(module.Path, name) {

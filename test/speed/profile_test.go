@@ -24,7 +24,7 @@ var scenes = []scene{
 	{"full-one", "one node, 10 → 10", 1, pairs},
 }
 
-// TestProfile is make profile.
+// TestProfile is make bench OF=profile.
 func TestProfile(t *testing.T) {
 	needFigures(t)
 	limitGenerator(t)
@@ -59,5 +59,5 @@ func TestProfile(t *testing.T) {
 			fmt.Printf("%s: profiles are in %s.cpu and .allocs\n", s.name, file)
 		})
 	}
-	report(t, "profile", fmt.Sprintf("profiles of %v, traces of %d × 500 messages", length, *rounds), fmt.Sprintf("%s\n%s\n%s", waiting, cpu, work))
+	report(t, "bench OF=profile", fmt.Sprintf("profiles of %v, traces of %d × 500 messages", length, *rounds), fmt.Sprintf("%s\n%s\n%s", waiting, cpu, work))
 }

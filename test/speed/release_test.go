@@ -15,11 +15,11 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestRelease is make bench-release: what a gain on loopback must not cost.
+// TestRelease is make bench OF=release: what a gain on loopback must not cost.
 func TestRelease(t *testing.T) {
 	needFigures(t)
 	targets := []target{foxmq("now", "now", *program, 4), foxmq("release", "release", releaseProgram(t), 4)}
-	report(t, "bench-release", fmt.Sprintf("`-rounds %d -duration %v`", *rounds, *duration), compare(t, releaseTrials, targets))
+	report(t, "bench OF=release", fmt.Sprintf("`-rounds %d -duration %v`", *rounds, *duration), compare(t, releaseTrials, targets))
 }
 
 // releaseProgram returns the program to compare with.

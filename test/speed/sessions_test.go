@@ -14,14 +14,14 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestSessions is make bench-sessions.
+// TestSessions is make bench OF=sessions.
 func TestSessions(t *testing.T) {
 	needFigures(t)
 	targets := []target{foxmq("four", "four nodes", *program, 4), foxmq("one", "one node", *program, 1)}
 	if mosquittoPath() != "" {
 		targets = append(targets, mosquitto)
 	}
-	report(t, "bench-sessions", "one run, payloads of 64 B", compare(t, sessionTrials, targets))
+	report(t, "bench OF=sessions", "one run, payloads of 64 B", compare(t, sessionTrials, targets))
 }
 
 var (

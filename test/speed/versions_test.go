@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
-// TestVersions is make bench-versions: the workloads of make bench, generated as that does, beside the last release.
+// TestVersions is make bench OF=versions: the workloads of make bench, generated as that does, beside the last release.
 func TestVersions(t *testing.T) {
 	needFigures(t)
 	release := releaseProgram(t)
@@ -32,5 +32,5 @@ func TestVersions(t *testing.T) {
 			return sampleOf(w, r)
 		}})
 	}
-	report(t, "bench-versions", fmt.Sprintf("medians of %d × %v", *rounds, *duration), compare(t, trials, targets))
+	report(t, "bench OF=versions", fmt.Sprintf("medians of %d × %v", *rounds, *duration), compare(t, trials, targets))
 }

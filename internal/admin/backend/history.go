@@ -20,7 +20,7 @@ func (k keptStream) Kept() admin.Kept {
 }
 
 // Erase implements admin.History.
-func (k keptStream) Erase(ctx context.Context, p history.Place) error {
+func (k keptStream) Erase(ctx context.Context, p history.MessageID) error {
 	if !k.History.MayExist(p) {
 		return admin.ErrNoMessage
 	}

@@ -44,8 +44,8 @@ func (o *Offloader) Drain(rate int, wait time.Duration) {
 	o.rate = rate
 }
 
-// Undo ends a drain.
-func (o *Offloader) Undo() {
+// Cancel ends a drain.
+func (o *Offloader) Cancel() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.rate, o.stay, o.problem, o.targets = 0, nil, "", nil
@@ -92,8 +92,8 @@ type Node struct {
 	Log    *zap.Logger
 }
 
-// Share lets other members query this node's load. It returns the function for Node.Others.
-func Share(members *rpc.Members, load func() Load) func(context.Context) []Load {
+// ShareLoad lets other members query this node's load. It returns the function for Node.Others.
+func ShareLoad(members *rpc.Members, load func() Load) func(context.Context) []Load {
 	question := rpc.Define(members, "load", func(context.Context, *struct{}) (Load, error) { return load(), nil })
 	return func(ctx context.Context) (others []Load) {
 		answers, _ := question.All(ctx, &struct{}{})

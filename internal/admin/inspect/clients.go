@@ -125,7 +125,7 @@ func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
-			if q.ConnectionQuery != (ConnectionQuery{}) || m.Sleeping() == 0 && len(answered) == len(c.cfg.Members.Numbers()) {
+			if q.ConnectionQuery != (ConnectionQuery{}) || m.Disconnected() == 0 && len(answered) == len(c.cfg.Members.Numbers()) {
 				return
 			}
 			for s := range m.ViewSessions() {
@@ -194,7 +194,7 @@ func storedKey(s *replica.SessionView, sort string) key {
 
 func (c *Cluster) describeStored(s *replica.SessionView) *Client {
 	row := &Client{
-		ClientID: s.ClientID, Node: s.Node, Connected: s.Connected, Lasting: s.Lasting, ExpiryInterval: s.Expiry,
+		ClientID: s.ClientID, Node: s.Node, Connected: s.Connected, Lasting: s.Persistent, ExpiryInterval: s.Expiry,
 		Subscriptions: s.Subscriptions, Queued: s.Unfinished,
 	}
 	if s.Ends != 0 {
@@ -208,7 +208,7 @@ func (c *Cluster) describeConnected(m *replica.Machine, v broker.View) *Client {
 	s, _ := m.ViewSession(v.ID()) // zero if the client was admitted without a quorum
 	in, out := v.Received(), v.Sent()
 	row := &Client{
-		ClientID: v.ID(), Node: c.cfg.Members.Self(), Connected: true, Lasting: s.Lasting, ExpiryInterval: s.Expiry,
+		ClientID: v.ID(), Node: c.cfg.Members.Self(), Connected: true, Lasting: s.Persistent, ExpiryInterval: s.Expiry,
 		Subscriptions: s.Subscriptions + v.SubscriptionCount(), ConnectedAt: v.Since(), Username: v.User(), ProtoVer: int(v.Version()),
 		KeepAlive: v.KeepAlive(), CleanStart: v.CleanStart(), Bridge: v.Bridge(), Dropped: v.Dropped(),
 		Received: in.Messages, BytesReceived: in.Bytes, ReceiveRate: round(in.Rate),

@@ -141,7 +141,7 @@ func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscriptio
 		row: func(m *replica.Machine, k key) *Subscription {
 			if s, ok := m.ViewSubscription(k.client, k.text); ok {
 				v, _ := m.ViewSession(k.client)
-				return describeSubscription(k.client, v.Node, v.Lasting, s)
+				return describeSubscription(k.client, v.Node, v.Persistent, s)
 			}
 			return nil
 		},

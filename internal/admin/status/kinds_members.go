@@ -41,7 +41,7 @@ var memberKinds = []kind{{
 	title: "a member breaks the protocol", remedy: "examine that machine",
 	find: func(l *check) {
 		for _, p := range l.Peers {
-			if seen := l.SeenAs(p.Member); l.breaksRules(&p, &seen) {
+			if seen := l.PeerView(p.Member); l.breaksRules(&p, &seen) {
 				l.report(true, member(p.Member), "%s", offences(&p, &seen))
 			}
 		}
@@ -51,7 +51,7 @@ var memberKinds = []kind{{
 	title: "a member connects or asks too often", remedy: "check whether it keeps crashing",
 	find: func(l *check) {
 		for _, p := range l.Peers {
-			seen, subject := l.SeenAs(p.Member), member(p.Member)
+			seen, subject := l.PeerView(p.Member), member(p.Member)
 			crowds := l.growth(subject, p.Crowdings) > 0
 			slowed := time.Duration(l.growth(subject+" slowed", uint64(seen.Slowed))) >= throttledTooLong
 			if !l.breaksRules(&p, &seen) && (crowds || slowed || p.KeptAway > 0) {

@@ -121,7 +121,7 @@ var bridgeKinds = []kind{{
 	name: "bridge_set_aside", alert: "FoxMQBridgeRefused", severity: inspect.Warning, cluster: true,
 	title: "a bridge has set messages aside", remedy: "they are retained below $foxmq/refused/ for 7 days",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
-		l.report(b.Aside > 0, subject, "%s has set aside messages that the other side refused: %d", subject, b.Aside)
+		l.report(b.DeadLetters > 0, subject, "%s has set aside messages that the other side refused: %d", subject, b.DeadLetters)
 	}),
 }}
 

@@ -42,7 +42,7 @@ func healthy(now time.Time) *scene {
 			Members: 4, Connected: 3, Quorum: true, State: "active", Round: count, Index: count, PoolCount: 5, ClockAhead: new(time.Second),
 			Peers: []node.PeerStatus{{Member: 1, Connected: true, Deaths: 7}},
 		},
-		Store:   OfStore(store.Stats{DiskFree: lowDisk, CheckpointTime: now}),
+		Store:   SummarizeStore(store.Stats{DiskFree: lowDisk, CheckpointTime: now}),
 		Sources: []sources.Status{{Name: "ldap"}},
 		Bridges: []bridge.Status{{Name: "lake", Owned: true, Running: true, Limit: 100, Bytes: 50, Lost: 9}},
 	}, queue: replica.QueueView{
@@ -89,7 +89,7 @@ func faults() map[string]func(*scene) {
 		"bridge_unfit":     func(s *scene) { s.Bridges[0].Unfit, s.Bridges[0].Problem = true, "a secret is missing" },
 		"bridge_half_full": func(s *scene) { s.Bridges[0].Bytes = 51 },
 		"bridge_refuses":   func(s *scene) { s.Bridges[0].Refusing = true },
-		"bridge_set_aside": func(s *scene) { s.Bridges[0].Aside = 1 },
+		"bridge_set_aside": func(s *scene) { s.Bridges[0].DeadLetters = 1 },
 
 		"user_source_fails":         func(s *scene) { s.Sources[0].Failing, s.Sources[0].Problem = true, "timeout" },
 		"connections_near_limit":    func(s *scene) { s.Broker.Connections = 80 },

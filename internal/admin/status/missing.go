@@ -17,8 +17,8 @@ import (
 // missingAfter is how long after its start a node without a quorum logs the missing members.
 const missingAfter = 1500 * time.Millisecond
 
-// TellMissing logs once, soon after the node has read its disk, which members are missing for a quorum.
-func TellMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap.Logger) {
+// LogMissing logs once, soon after the node has read its disk, which members are missing for a quorum.
+func LogMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap.Logger) {
 	for pace.Sleep(ctx, missingAfter) {
 		if n.Restored() {
 			if text := missing(n.Status(), l); text != "" {
@@ -39,7 +39,7 @@ func missing(s node.Status, l *membership.List) string {
 	var absent []string
 	for _, p := range s.Peers {
 		if !p.Connected {
-			absent = append(absent, fmt.Sprintf("node %d (%s)", p.Member, l.Members[l.Place(p.Member)].Addr))
+			absent = append(absent, fmt.Sprintf("node %d (%s)", p.Member, l.Members[l.Slot(p.Member)].Addr))
 		}
 	}
 	verb := "are"

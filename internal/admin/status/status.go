@@ -71,8 +71,8 @@ type Scrub struct {
 	Problem string `json:",omitempty"` // other damage
 }
 
-// OfStore converts a store's statistics.
-func OfStore(s store.Stats) *Store {
+// SummarizeStore converts a store's statistics.
+func SummarizeStore(s store.Stats) *Store {
 	scrub := Scrub{
 		Started: s.Scrub.Started, Took: s.Scrub.Took, Records: s.Scrub.Records, Bytes: s.Scrub.Bytes,
 		Corrupt: len(s.Scrub.Corrupt),
@@ -166,8 +166,8 @@ func (s *Status) use(name string) int {
 	return 0
 }
 
-// SeenAs returns this node's view of a member, or zero if the status has none.
-func (s *Status) SeenAs(member int) node.PeerStatus {
+// PeerView returns this node's view of a member, or zero if the status has none.
+func (s *Status) PeerView(member int) node.PeerStatus {
 	if i := slices.IndexFunc(s.Node.Peers, func(p node.PeerStatus) bool { return p.Member == member }); i >= 0 {
 		return s.Node.Peers[i]
 	}
@@ -195,7 +195,7 @@ func (s *Status) member(number int) admin.Member {
 		p := &s.Peers[i]
 		m.Connected, m.Seconds, m.RTT = p.Connected, int64(p.For.Seconds()), milliseconds(p.RTT)
 	}
-	p := s.SeenAs(number)
+	p := s.PeerView(number)
 	m.Lag, m.Speaks, m.Forks, m.Unresponsive = p.Lag, p.Speaks, p.Forks, p.Unresponsive
 	if p.ClockAhead != nil {
 		m.ClockAhead = milliseconds(*p.ClockAhead)

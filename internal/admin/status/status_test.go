@@ -11,7 +11,7 @@ import (
 // TestDamageShowsInTheStatus shows that a status with damage can be sent and read.
 func TestDamageShowsInTheStatus(t *testing.T) {
 	damage := &store.CorruptError{Path: "state.db", What: "a page is not well"}
-	sent := OfStore(store.Stats{
+	sent := SummarizeStore(store.Stats{
 		StateBytes: 7, Scrub: store.ScrubReport{Corrupt: [][]byte{{1}, {2}}, Err: damage},
 	})
 	body, err := json.Marshal(sent)

@@ -255,5 +255,5 @@ var bridgeMetrics = []metric{
 	{"Retried", "bridge_retried_total", "Messages that the other side has put off."},
 	{"Refused", "bridge_refused_total", "Messages that this node has set aside because they cannot pass."},
 	{"Expired", "bridge_expired_total", "Messages that were not sent because they had expired."},
-	{"Aside", "bridge_set_aside_messages", "Refused messages that are retained now; 0 except on the owner."},
+	{"DeadLetters", "bridge_set_aside_messages", "Refused messages that are retained now; 0 except on the owner."},
 }

@@ -28,8 +28,8 @@ func Own(dir string) string {
 	return New()
 }
 
-// Keep writes a node's token and the address of its admin listener into its data directory.
-func Keep(dir, token, addr string) error {
+// Save writes a node's token and the address of its admin listener into its data directory.
+func Save(dir, token, addr string) error {
 	var errs []error
 	for name, line := range map[string]string{OwnFile: token, addrFile: addr} {
 		path := filepath.Join(dir, name)
@@ -42,8 +42,8 @@ func Keep(dir, token, addr string) error {
 	return errors.Join(errs...)
 }
 
-// Leave removes the address file when the node stops, so that commands do not send its token to whoever listens there next.
-func Leave(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // the file may not exist
+// RemoveAddr removes the address file when the node stops, so that commands do not send its token to whoever listens there next.
+func RemoveAddr(dir string) { _ = os.Remove(filepath.Join(dir, addrFile)) } // the file may not exist
 
 // Find reads the token file whose path the admin listener at addr has reported. Any user of the machine can listen and name any file, so
 // Find checks that the file holds a token, and belongs to the node with exactly that address.

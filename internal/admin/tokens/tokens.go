@@ -61,7 +61,7 @@ func hash(token string) string {
 // Store has the tokens that are in force.
 type Store struct {
 	own     string // hash of the node's own token
-	file    *files.Content
+	file    *files.ConfigFile
 	watcher *files.Watcher
 	callers atomic.Pointer[map[string]Caller] // by hash
 }
@@ -70,7 +70,7 @@ type Store struct {
 func Open(own, path string, log *zap.Logger) (*Store, error) {
 	s := &Store{own: hash(own), watcher: files.NewWatcher()}
 	s.callers.Store(&map[string]Caller{})
-	s.file = files.NewContent(path, log, func(data []byte) error {
+	s.file = files.NewConfigFile(path, log, func(data []byte) error {
 		entries, err := parse(path, data)
 		if err != nil {
 			return err

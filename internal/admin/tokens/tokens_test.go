@@ -14,7 +14,7 @@ import (
 func TestOnlyTheNodesOwnTokenIsFound(t *testing.T) {
 	dir, other, token := t.TempDir(), t.TempDir(), New()
 	path := filepath.Join(dir, OwnFile)
-	if err := Keep(dir, token, "127.0.0.1:1"); err != nil {
+	if err := Save(dir, token, "127.0.0.1:1"); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := Find(path, "127.0.0.1:1"); got != token || Own(dir) != token {
@@ -27,7 +27,7 @@ func TestOnlyTheNodesOwnTokenIsFound(t *testing.T) {
 			t.Errorf("another listener names %s and is sent %q", named, got)
 		}
 	}
-	Leave(dir)
+	RemoveAddr(dir)
 	if _, err := Find(path, "127.0.0.1:1"); err == nil {
 		t.Error("found for a node that has stopped")
 	}

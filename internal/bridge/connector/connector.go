@@ -31,15 +31,15 @@ type Bridge struct {
 	Dir     string // the directory with this node's secrets and certificates
 	Note    Note
 	// OnProblem and OnLoss may be nil. Connectors call them through ReportProblem and ReportLoss.
-	Troubles func(subject string, cause error)
-	Losses   func(subject string, count uint64)
+	OnProblem func(subject string, cause error)
+	OnLoss    func(subject string, count uint64)
 }
 
 // ReportProblem reports an ongoing error of one subject, such as "filter a/#" or "topic orders", while the rest works. The bridge counts as
 // failing until a call with a nil cause; a new connection does not end the problem. Any goroutine may call it, also repeatedly.
 func (b Bridge) ReportProblem(subject string, cause error) {
-	if b.Troubles != nil {
-		b.Troubles(subject, cause)
+	if b.OnProblem != nil {
+		b.OnProblem(subject, cause)
 	}
 }
 
@@ -91,14 +91,14 @@ const SendSlice = time.Second
 // error or lost its context, the only use of a Conn is to close it.
 type Conn interface {
 	// Committed returns the position that the remote system had stored when the connection was made, or zero.
-	Committed() Place
+	Committed() RecordID
 	// Send writes records, those of one key in their order. It returns an outcome for each, even with an error: nil if the
 	// remote system has the record, a *Refusal, ErrUnsent, or the reason to try it again later.
 	//
 	// With Traits.Commits, the argument through is stored with the records. If one record is refused, all others are ErrUnsent, so that
 	// the bridge can store the dead letter before the position moves past it. After an error, the next connection's Committed tells what
 	// was written.
-	Send(ctx context.Context, records []Record, through Place) (outcomes []error, err error)
+	Send(ctx context.Context, records []Record, through RecordID) (outcomes []error, err error)
 	// Receive hands messages to the inbox until the context ends or the connection fails.
 	Receive(ctx context.Context, inbox Inbox) error
 	// Close ends the connection, after Send and Receive have returned.
@@ -147,7 +147,7 @@ func Refused(outcome error) bool {
 }
 
 // Finished reports whether an outcome is a delivery or a refusal, so that the next record of the key may follow.
-func Settled(outcome error) bool { return outcome == nil || Refused(outcome) }
+func Finished(outcome error) bool { return outcome == nil || Refused(outcome) }
 
 // Unsent returns the outcomes of n records before any is sent.
 func Unsent(n int) []error {
@@ -160,9 +160,9 @@ func Unsent(n int) []error {
 
 // PartialCommitter is a Conn with Traits.Commits whose Send may commit the records of some targets while those of another wait. While an
 // earlier record waits, Send's argument through is zero, and the connector stores a position for each target that it writes to.
-type Passer interface {
+type PartialCommitter interface {
 	// TargetPositions returns those positions as of when the connection was made, if they were stored under the same Bridge.Rules.
-	Ahead() map[string]Place
+	TargetPositions() map[string]RecordID
 }
 
 // RulesHash is stored with a target's position. Other rules may send an earlier record to that target, so they invalidate the position.
@@ -178,7 +178,7 @@ const MaxDenied = 8
 // ReportLoss reports that the remote system has deleted up to count records of a subject, such as "topic orders", before the bridge read
 // them. A count of zero means that it may have deleted some.
 func (b Bridge) ReportLoss(subject string, count uint64) {
-	if b.Losses != nil {
-		b.Losses(subject, count)
+	if b.OnLoss != nil {
+		b.OnLoss(subject, count)
 	}
 }

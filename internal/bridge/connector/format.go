@@ -56,8 +56,8 @@ func (r *Record) Headers(cluster string, add func(name, value string)) {
 		}
 	}
 	f, via := r.Forwarded(cluster)
-	add(IDMark, r.Place.String())
-	add(indexHeader, strconv.FormatUint(r.Place.Index, 10))
+	add(IDMark, r.ID.String())
+	add(indexHeader, strconv.FormatUint(r.ID.Index, 10))
 	add(timeHeader, r.Time.UTC().Format(timeFormat))
 	add(ViaMark, via)
 	optional(clientHeader, r.ClientID)
@@ -172,7 +172,7 @@ func (r *Record) JSON(b Bridge, topic string) []byte {
 	f, via := r.Forwarded(b.Cluster)
 	at := r.Time.UnixMilli()
 	o := object{
-		"event": r.Event, "id": r.Place.String(), "index": r.Place.Index, "timestamp": at, "via": strings.Split(via, ","),
+		"event": r.Event, "id": r.ID.String(), "index": r.ID.Index, "timestamp": at, "via": strings.Split(via, ","),
 		"node": r.Node, "clientid": r.ClientID, "username": r.Username, "metadata": object{"rule_id": b.Name},
 	}
 	switch r.Event {

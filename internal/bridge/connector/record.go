@@ -9,25 +9,25 @@ import (
 )
 
 // RecordID identifies a record by its position in the ordered stream.
-type Place struct {
+type RecordID struct {
 	Index  uint64
 	Number uint32  // within the index: one transaction can send several messages
 	Event  [8]byte // the start of the event's ID, since indexes are reused after all machines have lost power
 }
 
 // String returns INDEX-NUMBER-EVENT, the record's idempotency key.
-func (p Place) String() string {
+func (p RecordID) String() string {
 	b := strconv.AppendUint(make([]byte, 0, 48), p.Index, 10)
 	b = strconv.AppendUint(append(b, '-'), uint64(p.Number), 10)
 	return string(hex.AppendEncode(append(b, '-'), p.Event[:]))
 }
 
 // ParseRecordID is the inverse of RecordID.String.
-func ParseRecordID(s string) (p Place, err error) {
+func ParseRecordID(s string) (p RecordID, err error) {
 	var event []byte
 	_, err = fmt.Sscanf(s, "%d-%d-%x", &p.Index, &p.Number, &event)
 	if copy(p.Event[:], event); err != nil || p.String() != s {
-		return Place{}, fmt.Errorf("%.60q is not a place in the stream", s)
+		return RecordID{}, fmt.Errorf("%.60q is not a place in the stream", s)
 	}
 	return p, nil
 }
@@ -54,7 +54,7 @@ type Record struct {
 	Message // with its topic in this cluster
 
 	Event  string // empty for a message
-	Place  Place
+	ID     RecordID
 	Time   time.Time // consensus time
 	Key    string    // records with the same key keep their order
 	Target string    // the Kafka topic, MQTT topic, stream or channel; for a webhook or workers, the topic to report

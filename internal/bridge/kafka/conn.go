@@ -32,8 +32,8 @@ type conn struct {
 	client          *kgo.Client
 	id              string          // the transactional id; empty without transactions
 	found           map[string]bool // the topics that can be written to
-	committed       connector.Place
-	targetPositions map[string]connector.Place // by topic
+	committed       connector.RecordID
+	targetPositions map[string]connector.RecordID // by topic
 	failure         lastFailure
 	serial          int64 // the serial number of the last stored position
 }
@@ -57,7 +57,7 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		return nil, err
 	}
 	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
-		c := &conn{settings: s, bridge: b, targetPositions: map[string]connector.Place{}}
+		c := &conn{settings: s, bridge: b, targetPositions: map[string]connector.RecordID{}}
 		// Kafka 4 adds a second transaction protocol. storePositions uses the first, which all brokers support.
 		versions := kversion.V3_7_0()
 		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock broker encodes later versions of these two answers wrongly
@@ -157,9 +157,9 @@ func (c *conn) withTimeout(ctx context.Context, exchange func(context.Context) e
 	return err
 }
 
-func (c *conn) Committed() connector.Place { return c.committed }
+func (c *conn) Committed() connector.RecordID { return c.committed }
 
-func (c *conn) Ahead() map[string]connector.Place { return c.targetPositions }
+func (c *conn) TargetPositions() map[string]connector.RecordID { return c.targetPositions }
 
 func (c *conn) Close() { c.client.Close() }
 

@@ -60,8 +60,8 @@ func (c *conn) parsePosition(topic string, serial int64, metadata string) (err e
 }
 
 // positions returns the metadata to store with a batch, by topic.
-func (c *conn) positions(batch []entry, through connector.Place) map[string]string {
-	if through != (connector.Place{}) {
+func (c *conn) positions(batch []entry, through connector.RecordID) map[string]string {
+	if through != (connector.RecordID{}) {
 		return map[string]string{batch[0].Topic: through.String()}
 	}
 	positions, rules := map[string]string{}, c.bridge.RulesHash()

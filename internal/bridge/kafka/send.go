@@ -26,14 +26,14 @@ const bisectTime = 2 * time.Second
 // entry is a record on its way to Kafka.
 type entry struct {
 	kgo.Record
-	id      connector.Place
+	id      connector.RecordID
 	outcome *error
 }
 
-func (c *conn) Send(ctx context.Context, records []connector.Record, through connector.Place) ([]error, error) {
+func (c *conn) Send(ctx context.Context, records []connector.Record, through connector.RecordID) ([]error, error) {
 	outcomes, batch := connector.Unsent(len(records)), make([]entry, len(records))
 	for i := range records {
-		batch[i] = entry{c.encode(&records[i]), records[i].Place, &outcomes[i]}
+		batch[i] = entry{c.encode(&records[i]), records[i].ID, &outcomes[i]}
 		if err := c.check(&batch[i].Record); err != nil {
 			outcomes[i] = &connector.Refusal{Reason: err.Error()}
 		}
@@ -45,7 +45,7 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, through con
 		return outcomes, err
 	}
 	if batch = slices.DeleteFunc(batch, c.waits); len(batch) < len(records) {
-		through = connector.Place{}
+		through = connector.RecordID{}
 	}
 	if c.id == "" || len(batch) == 0 {
 		return outcomes, c.bisect(ctx, batch, func() bool { return false })
@@ -100,7 +100,7 @@ func (c *conn) refusesCompression(err error) bool {
 
 // sendTransaction commits the batch with its position, or finds the records that Kafka rejects. After an error, the next connection aborts
 // the transaction.
-func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through connector.Place) error {
+func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []error, through connector.RecordID) error {
 	if err := c.client.BeginTransaction(); err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 			if batch = slices.DeleteFunc(batch, c.waits); len(batch) == 0 {
 				return nil
 			}
-			return c.sendTransaction(ctx, batch, outcomes, connector.Place{})
+			return c.sendTransaction(ctx, batch, outcomes, connector.RecordID{})
 		}
 		if rest = rest[len(part):]; suspects == nil {
 			continue

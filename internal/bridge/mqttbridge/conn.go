@@ -55,7 +55,7 @@ func open(ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn,
 	return c, nil
 }
 
-func (c *conn) Committed() connector.Place { return connector.Place{} }
+func (c *conn) Committed() connector.RecordID { return connector.RecordID{} }
 
 func (c *conn) Close() {
 	c.stop()

@@ -17,9 +17,9 @@ import (
 )
 
 // Send publishes in rounds. A round has at most Settings.Window records per key. After a failure, the key's other records are not sent.
-func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.Place) ([]error, error) {
+func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	outcomes, window := connector.Unsent(len(records)), c.settings.window()
-	failed := func(i int) bool { return !connector.Settled(outcomes[i]) }
+	failed := func(i int) bool { return !connector.Finished(outcomes[i]) }
 	for groups, began := connector.ByKey(records), time.Now(); len(groups) > 0 && time.Since(began) < connector.SendSlice; {
 		var round []int
 		for _, group := range groups {
@@ -92,7 +92,7 @@ func (c *conn) packet(r *connector.Record) *mqtt.Publish {
 	}
 	if c.settings.v5() {
 		f, via := r.Forwarded(c.bridge.Cluster)
-		f.UserProperties = f.UserProperties.Add(connector.IDMark, r.Place.String()).Add(connector.ViaMark, via)
+		f.UserProperties = f.UserProperties.Add(connector.IDMark, r.ID.String()).Add(connector.ViaMark, via)
 		p.Forward, p.Expiry, p.HasExpiry = f.Append(nil), r.Expiry, r.HasExpiry
 	}
 	return p

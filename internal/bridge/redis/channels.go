@@ -66,7 +66,7 @@ func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 	return true, c.subscription.PSubscribe(ctx, allowed...)
 }
 
-func (c *channels) Send(ctx context.Context, records []connector.Record, _ connector.Place) (outcomes []error, err error) {
+func (c *channels) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) (outcomes []error, err error) {
 	defer c.closeOnCancel(ctx)()
 	pipe := c.client.Pipeline()
 	for i := range records {

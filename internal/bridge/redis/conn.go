@@ -29,7 +29,7 @@ type conn struct {
 	bridge       connector.Bridge
 	client       *redis.Client
 	subscription *redis.PubSub // nil: none
-	committed    connector.Place
+	committed    connector.RecordID
 }
 
 // Load implements connector.Settings.
@@ -69,7 +69,7 @@ func (c *conn) open(ctx context.Context) (opened connector.Conn, err error) {
 	return opened, nil
 }
 
-func (c *conn) Committed() connector.Place { return c.committed }
+func (c *conn) Committed() connector.RecordID { return c.committed }
 
 func (c *conn) Close() {
 	_ = c.client.Close()

@@ -51,7 +51,7 @@ func openRequests(ctx context.Context, c *conn) (connector.Conn, error) {
 	return requests{c}, c.subscribe(ctx, c.client.Subscribe(ctx, responseChannel))
 }
 
-func (c requests) Send(ctx context.Context, records []connector.Record, _ connector.Place) ([]error, error) {
+func (c requests) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	defer c.closeOnCancel(ctx)()
 	pipe := c.client.TxPipeline() // a worker gets all requests or none, so none overtakes another
 	heard := map[int]*redis.IntCmd{}
@@ -60,7 +60,7 @@ func (c requests) Send(ctx context.Context, records []connector.Record, _ connec
 		if f.ResponseTopic == "" {
 			continue
 		}
-		q := request{response{r.Place.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic} // nil becomes null in JSON
+		q := request{response{r.ID.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic} // nil becomes null in JSON
 		sent, _ := json.Marshal(q)
 		kept, _ := json.Marshal(openRequest{q, c.bridge.ID(), f.CorrelationData, r.QoS})
 		pipe.Set(ctx, requestPrefix+q.ID, kept, c.settings.RequestTTL.Or(5*time.Minute))

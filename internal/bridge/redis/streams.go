@@ -29,11 +29,11 @@ var errFenced = errors.New("another node has taken over the bridge, or Redis has
 type streams struct {
 	*conn
 	token           string
-	targetPositions map[string]connector.Place
+	targetPositions map[string]connector.RecordID
 }
 
 func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
-	c := &streams{base, rand.Text(), map[string]connector.Place{}}
+	c := &streams{base, rand.Text(), map[string]connector.RecordID{}}
 	if !c.bridge.Out {
 		return c, nil
 	}
@@ -61,9 +61,9 @@ func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
 	return c, err
 }
 
-func (c *streams) Ahead() map[string]connector.Place { return c.targetPositions }
+func (c *streams) TargetPositions() map[string]connector.RecordID { return c.targetPositions }
 
-func (c *streams) Send(ctx context.Context, records []connector.Record, through connector.Place) ([]error, error) {
+func (c *streams) Send(ctx context.Context, records []connector.Record, through connector.RecordID) ([]error, error) {
 	defer c.closeOnCancel(ctx)()
 	outcomes := connector.Unsent(len(records))
 	err := c.client.Watch(ctx, func(tx *redis.Tx) error {
@@ -106,7 +106,7 @@ func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.R
 	return nil
 }
 
-func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error, through connector.Place) error {
+func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error, through connector.RecordID) error {
 	pipe := tx.TxPipeline()
 	for i := range records {
 		r := &records[i]
@@ -115,11 +115,11 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.
 		pipe.XAdd(ctx, &redis.XAddArgs{Stream: r.Target, MaxLen: c.settings.MaxLength, Approx: true, Values: fields})
 	}
 	positions := map[string]string{positionField: through.String()}
-	if through == (connector.Place{}) {
+	if through == (connector.RecordID{}) {
 		clear(positions)
 		rules := " " + c.bridge.RulesHash()
 		for i := range records {
-			positions[targetPositionField+records[i].Target] = records[i].Place.String() + rules
+			positions[targetPositionField+records[i].Target] = records[i].ID.String() + rules
 		}
 	}
 	store := []any{"HSET", c.bridge.ID()}

@@ -168,7 +168,7 @@ func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
 	}
 	b := p.bridge()
 	if b.Cluster, b.Dir = cluster, dir; owner != nil {
-		b.Note, b.Troubles, b.Losses = owner, owner.ReportProblem, owner.ReportLoss
+		b.Note, b.OnProblem, b.OnLoss = owner, owner.ReportProblem, owner.ReportLoss
 	}
 	dial, err := p.Connector.Load(b)
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 type denials struct {
 	mu           sync.Mutex
 	lastAccepted time.Time // when the last accepted request began
-	records      map[connector.Place]denial
+	records      map[connector.RecordID]denial
 	barred       map[string]time.Time // keys of which the server denies every record, and when that was found
 	count        int                  // denials in this Send; -1 once a request is accepted
 }
@@ -31,7 +31,7 @@ func (d *denials) begin() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.count = 0; d.records == nil || len(d.records)+len(d.barred) > maxRemembered {
-		d.records, d.barred = map[connector.Place]denial{}, map[string]time.Time{}
+		d.records, d.barred = map[connector.RecordID]denial{}, map[string]time.Time{}
 	}
 }
 
@@ -58,7 +58,7 @@ func (d *denials) accepted(began time.Time, records []connector.Record) {
 		d.lastAccepted = began
 	}
 	for i := range records {
-		delete(d.records, records[i].Place)
+		delete(d.records, records[i].ID)
 		delete(d.barred, records[i].Key)
 	}
 }
@@ -72,20 +72,20 @@ func (d *denials) classify(records []connector.Record, key []int, before int, la
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r, now := &records[key[0]], time.Now()
-	first := d.records[r.Place].first
+	first := d.records[r.ID].first
 	ahead := key[1:min(len(key), connector.MaxDenied-before)]
-	untried := slices.ContainsFunc(ahead, func(i int) bool { return now.Sub(d.records[records[i].Place].last) > rememberFor })
+	untried := slices.ContainsFunc(ahead, func(i int) bool { return now.Sub(d.records[records[i].ID].last) > rememberFor })
 	proven := !first.IsZero() && lastAccepted.After(first)
 	if before == 0 && (proven || now.Sub(d.barred[r.Key]) < rememberFor) {
 		if proven && !untried && len(ahead) == connector.MaxDenied-1 {
 			d.barred[r.Key] = now
 		}
-		delete(d.records, r.Place)
+		delete(d.records, r.ID)
 		return &connector.Refusal{Reason: cause.Error()}, false
 	}
 	if first.IsZero() {
 		first = now
 	}
-	d.records[r.Place] = denial{first, now}
+	d.records[r.ID] = denial{first, now}
 	return cause, untried
 }

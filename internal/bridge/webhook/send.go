@@ -39,7 +39,7 @@ type conn struct {
 	waits    atomic.Bool // the present Send has a connector.Wait among its outcomes
 }
 
-func (c *conn) Committed() connector.Place { return connector.Place{} }
+func (c *conn) Committed() connector.RecordID { return connector.RecordID{} }
 
 func (c *conn) Close() { c.client.CloseIdleConnections() }
 
@@ -48,7 +48,7 @@ func (c *conn) Receive(ctx context.Context, _ connector.Inbox) error {
 	return ctx.Err()
 }
 
-func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.Place) ([]error, error) {
+func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	outcomes := connector.Unsent(len(records))
 	c.waits.Store(false)
 	c.denials.begin()
@@ -82,7 +82,7 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 				for ; outcomes[i] == nil && len(denied) > 0; denied = denied[1:] { // retrying them now would break the order
 					outcomes[denied[0]] = &connector.Refusal{Reason: outcomes[denied[0]].Error()}
 				}
-				if !connector.Settled(outcomes[i]) {
+				if !connector.Finished(outcomes[i]) {
 					break
 				}
 			}
@@ -110,7 +110,7 @@ func (c *conn) sendBatch(ctx context.Context, records []connector.Record, outcom
 	}
 	half := len(records) / 2
 	err = c.sendBatch(ctx, records[:half], outcomes[:half])
-	if err != nil || slices.ContainsFunc(outcomes[:half], func(o error) bool { return !connector.Settled(o) }) {
+	if err != nil || slices.ContainsFunc(outcomes[:half], func(o error) bool { return !connector.Finished(o) }) {
 		return err
 	}
 	return c.sendBatch(ctx, records[half:], outcomes[half:])
@@ -122,9 +122,9 @@ func (c *conn) encode(records []connector.Record) (key string, body []byte) {
 	for i := range records {
 		objects[i] = records[i].JSON(c.bridge, records[i].Target)
 		if !c.settings.Batch {
-			return records[i].Place.String(), objects[i]
+			return records[i].ID.String(), objects[i]
 		}
-		fmt.Fprintln(hash, records[i].Place)
+		fmt.Fprintln(hash, records[i].ID)
 	}
 	return hex.EncodeToString(hash.Sum(nil)), fmt.Appendf(nil, "[%s]", bytes.Join(objects, []byte(",")))
 }

@@ -74,7 +74,7 @@ func (p *publisher) keepPace(start time.Time, seq uint64) {
 }
 
 // acknowledged receives the result of each publish. It ignores ErrClosed, since Options.OnClose reports a lost connection.
-func (p *publisher) acknowledged(_ client.Place, err error) {
+func (p *publisher) acknowledged(_ client.Position, err error) {
 	if err != nil && !errors.Is(err, client.ErrClosed) {
 		p.run.fail("publish: " + err.Error())
 	}

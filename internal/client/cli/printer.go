@@ -88,7 +88,7 @@ func NewMessage(p *mqtt.Publish, positions bool) *Message {
 	if !positions {
 		return m
 	}
-	at := client.TakePlace(new(m.properties()))
+	at := client.TakePosition(new(m.properties()))
 	if m.Index, m.Within = at.Index, uint64(at.Number); !at.Time.IsZero() {
 		m.Time = at.Time.Local()
 	}

@@ -56,7 +56,7 @@ func TestNothingBeginsAtAWord(t *testing.T) {
 func TestNewMembersFound(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.empty(0)
-	if c.members[0].Stand(c.me[0], c.now); c.members[0].MayFound(c.now) {
+	if c.members[0].Report(c.me[0], c.now); c.members[0].MayFound(c.now) {
 		t.Error("it begins though it has heard nobody")
 	}
 	c.run(2 * time.Second)

@@ -25,7 +25,7 @@ type cluster struct {
 	keys    []*ecdsa.PrivateKey
 	public  []*ecdsa.PublicKey
 	notes   []Notes // on their disks
-	members []*Assembly
+	members []*Recovery
 	me      []Self
 	down    []bool
 	links   []*Link
@@ -36,7 +36,7 @@ type cluster struct {
 func newCluster(t *testing.T, size int, seed uint64) *cluster {
 	t.Helper()
 	c := &cluster{
-		t: t, rng: mathrand.New(mathrand.NewPCG(seed, 1)), notes: make([]Notes, size), members: make([]*Assembly, size),
+		t: t, rng: mathrand.New(mathrand.NewPCG(seed, 1)), notes: make([]Notes, size), members: make([]*Recovery, size),
 		me: make([]Self, size), down: make([]bool, size), links: make([]*Link, size), now: 1,
 	}
 	for i := range size {
@@ -65,10 +65,10 @@ func (c *cluster) start(member int) {
 	c.members[member] = New(member, len(c.members), first, c.notes[member].Sealed, random)
 	for other := range c.members {
 		if other != member && !c.down[other] {
-			c.members[member].Came(other, c.now)
+			c.members[member].Connected(other, c.now)
 			if c.members[other] != nil {
-				c.members[other].Left(member)
-				c.members[other].Came(member, c.now)
+				c.members[other].Disconnected(member)
+				c.members[other].Connected(member, c.now)
 			}
 		}
 	}
@@ -78,7 +78,7 @@ func (c *cluster) stop(member int) {
 	c.down[member] = true
 	for other := range c.members {
 		if other != member {
-			c.members[other].Left(member)
+			c.members[other].Disconnected(member)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (c *cluster) turn(member int) {
 		}
 		return
 	}
-	s := a.Stand(c.me[member], c.now)
+	s := a.Report(c.me[member], c.now)
 	c.notes[member].Sealed = c.notes[member].Sealed || s.Sealed()
 	if err := s.Sign(c.keys[member], first); err != nil {
 		c.t.Fatal(err)
@@ -100,7 +100,7 @@ func (c *cluster) turn(member int) {
 	if c.links[member] = a.Link(&s); c.links[member] != nil { // it starts again
 		for other := range c.members {
 			if other != member {
-				c.members[other].Left(member)
+				c.members[other].Disconnected(member)
 			}
 		}
 		return
@@ -112,7 +112,7 @@ func (c *cluster) turn(member int) {
 		if other == member || c.down[other] || c.rng.IntN(4) == 0 {
 			continue
 		}
-		c.members[other].Hear(&s, c.now)
+		c.members[other].Record(&s, c.now)
 		if !c.members[other].own.Sealed() && c.me[other].Round < c.me[member].Round {
 			c.come(other, c.me[other].Round+1)
 		}
@@ -175,9 +175,9 @@ func TestFewWhoForgotGoOn(t *testing.T) {
 // TestWhoIsCutOffDoesNotBegin: others may have forgotten something, too, and cannot say so.
 func TestWhoIsCutOffDoesNotBegin(t *testing.T) {
 	a := New(0, 4, first, false, [16]byte{})
-	a.Came(1, 1)
-	a.Left(1)
-	if a.Stand(Self{Forgotten: true, Round: 5}, 1); a.MayBegin(1) {
+	a.Connected(1, 1)
+	a.Disconnected(1)
+	if a.Report(Self{Forgotten: true, Round: 5}, 1); a.MayBegin(1) {
 		t.Error("it may make events, and hears nobody")
 	}
 }
@@ -264,7 +264,7 @@ func TestOldProgramsKeepTheEpoch(t *testing.T) {
 	c.forget(3)
 	for i, a := range c.members {
 		if i != 3 {
-			a.Old(3)
+			a.MarkOld(3)
 		}
 	}
 	c.down[3] = true
@@ -325,17 +325,17 @@ func TestLinkNeedsAllSeals(t *testing.T) {
 func TestAnOldSealIsNoLink(t *testing.T) {
 	c := newCluster(t, 4, 8)
 	c.forget(4)
-	reports := make([]event.Stand, 4)
+	reports := make([]event.RecoveryReport, 4)
 	for ; c.now < int64(5*time.Second); c.now += int64(100 * time.Millisecond) {
 		for i, a := range c.members {
 			c.come(i, 5)
-			reports[i] = a.Stand(c.me[i], c.now)
+			reports[i] = a.Report(c.me[i], c.now)
 			if err := reports[i].Sign(c.keys[i], first); err != nil {
 				t.Fatal(err)
 			}
 			for other := range c.members {
 				if other != i {
-					c.members[other].Hear(&reports[i], c.now)
+					c.members[other].Record(&reports[i], c.now)
 				}
 			}
 		}
@@ -386,7 +386,7 @@ func TestWhoForgotIsRemembered(t *testing.T) {
 	c.start(1)
 	c.now += int64(10 * time.Second) // nobody hears anybody
 	for i, a := range c.members {
-		a.Stand(c.me[i], c.now)
+		a.Report(c.me[i], c.now)
 		if c.me[i].Forgotten && a.MayBegin(c.now) {
 			t.Errorf("after a silence member %d may make events", i)
 		}
@@ -403,12 +403,12 @@ func TestWhoForgotIsRemembered(t *testing.T) {
 // TestWhoSaysNothingIsAskedOn: it may be in a later epoch and unable to say so yet.
 func TestWhoSaysNothingIsAskedOn(t *testing.T) {
 	a := New(0, 4, first, false, [16]byte{})
-	a.Came(1, 1)
+	a.Connected(1, 1)
 	now := int64(time.Minute)
 	if !a.Concerned(now) {
 		t.Error("member 1 is not asked any more though it has said nothing")
 	}
-	if a.Hear(&event.Stand{Creator: 1}, 1); a.Concerned(now) {
+	if a.Record(&event.RecoveryReport{Creator: 1}, 1); a.Concerned(now) {
 		t.Error("member 1 is asked though nothing is wrong")
 	}
 }

@@ -16,7 +16,7 @@ import (
 //
 // If the epoch ended because the members changed, the link holds that change instead.
 type Link struct {
-	Seals  []event.Stand
+	Seals  []event.RecoveryReport
 	Change *membership.Change
 }
 
@@ -71,13 +71,13 @@ func (l *Link) Verify(keys []*ecdsa.PublicKey, domain event.Domain) error {
 }
 
 // sameState reports whether two reports have the same round, the same state and the same list of excluded members.
-func sameState(a, b *event.Stand) bool {
+func sameState(a, b *event.RecoveryReport) bool {
 	return a.Round == b.Round && a.State == b.State && slices.Equal(a.Without, b.Without)
 }
 
 // next returns the domain of the epoch after the one with the given domain. The reports must agree. The hash includes a random
 // value of each member, so that no domain is ever used twice.
-func next(domain event.Domain, stands []event.Stand) event.Domain {
+func next(domain event.Domain, stands []event.RecoveryReport) event.Domain {
 	b := append([]byte("foxmq epoch\n"), domain[:]...)
 	b = binary.BigEndian.AppendUint64(b, stands[0].Round)
 	b = append(b, stands[0].State[:]...)
@@ -113,8 +113,8 @@ func decodeLink(b []byte) (l Link, rest []byte, err error) {
 		return l, nil, ErrLink
 	}
 	for b = b[n:]; count > 0; count-- {
-		var s event.Stand
-		if s, b, err = event.DecodeStand(b); err != nil {
+		var s event.RecoveryReport
+		if s, b, err = event.DecodeRecoveryReport(b); err != nil {
 			return l, nil, err
 		}
 		l.Seals = append(l.Seals, s)

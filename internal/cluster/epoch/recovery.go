@@ -29,24 +29,24 @@ const (
 )
 
 // Recovery tracks the recovery reports of all members in the current epoch. Times are in ns of the local monotonic clock.
-type Assembly struct {
+type Recovery struct {
 	self   int
 	bound  int // the epoch continues if at most this many members have lost events
 	domain event.Domain
 
-	own         event.Stand // this member's latest report
-	others      []peer      // by slot; others[self] is unused
-	agreedSince int64       // the time since which all reports agree; 0 if they differ
-	ending      bool        // this member has sealed a state in this epoch
+	own         event.RecoveryReport // this member's latest report
+	others      []peer               // by slot; others[self] is unused
+	agreedSince int64                // the time since which all reports agree; 0 if they differ
+	ending      bool                 // this member has sealed a state in this epoch
 }
 
 // peer is what is known about another member.
 type peer struct {
-	since        int64       // when the member connected; 0 if it is not connected
-	at           int64       // when its latest report on this connection arrived; 0: there is none
-	old          bool        // its program does not support epochs
-	report       event.Stand // its latest report
-	randomAtSeal [16]byte    // the Random field of its report at the time when this member sealed a state
+	since        int64                // when the member connected; 0 if it is not connected
+	at           int64                // when its latest report on this connection arrived; 0: there is none
+	old          bool                 // its program does not support epochs
+	report       event.RecoveryReport // its latest report
+	randomAtSeal [16]byte             // the Random field of its report at the time when this member sealed a state
 }
 
 // Self is the state that a member reports about itself.
@@ -60,10 +60,10 @@ type Self struct {
 
 // New returns the Recovery of the member in slot self, in the epoch with the given domain. Ending tells whether the member has already
 // sealed a state in this epoch. Random is a random value that the member chose when it started.
-func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Assembly {
-	a := &Assembly{
+func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Recovery {
+	a := &Recovery{
 		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
-		own: event.Stand{Creator: self, Random: random},
+		own: event.RecoveryReport{Creator: self, Random: random},
 	}
 	if a.bound == 0 { // no faulty member is tolerated, so all take part and can tell each other which events were lost
 		a.bound = members - 1
@@ -72,7 +72,7 @@ func New(self, members int, domain event.Domain, ending bool, random [16]byte) *
 }
 
 // Connected records that a member has connected. If the operator had excluded that member with GiveUp, it is included again.
-func (a *Assembly) Came(member int, now int64) {
+func (a *Recovery) Connected(member int, now int64) {
 	a.others[member].since = max(now, 1)
 	if a.GivenUp(member) {
 		a.GiveUp(slices.DeleteFunc(slices.Clone(a.own.Without), func(m int) bool { return m == member }))
@@ -81,13 +81,13 @@ func (a *Assembly) Came(member int, now int64) {
 
 // Disconnected records that a member has disconnected. The member's latest report is kept, because a loss of events or a seal remains a
 // fact until the member reports otherwise.
-func (a *Assembly) Left(member int) {
+func (a *Recovery) Disconnected(member int) {
 	o := &a.others[member]
 	*o = peer{report: o.report, randomAtSeal: o.randomAtSeal}
 }
 
 // Outdate marks a member's latest report as out of date, and reports whether it was valid until now.
-func (a *Assembly) Outdate(member int) bool {
+func (a *Recovery) Outdate(member int) bool {
 	held := a.others[member].at > 0
 	a.others[member].at = 0
 	return held
@@ -95,28 +95,28 @@ func (a *Assembly) Outdate(member int) bool {
 
 // MarkOld records that a member's program does not support epochs. While such a member is connected, the current epoch continues even if
 // events were lost, because the old program would continue it too.
-func (a *Assembly) Old(member int) {
-	a.others[member].old, a.others[member].report = true, event.Stand{}
+func (a *Recovery) MarkOld(member int) {
+	a.others[member].old, a.others[member].report = true, event.RecoveryReport{}
 }
 
 // Record stores another member's report. The caller must have verified its signature.
-func (a *Assembly) Hear(s *event.Stand, now int64) {
+func (a *Recovery) Record(s *event.RecoveryReport, now int64) {
 	o := &a.others[s.Creator]
 	o.report, o.at, o.old = *s, max(now, 1), false
 }
 
 // GiveUp excludes members that the local operator no longer waits for. The list is ascending. An empty list includes all members again.
-func (a *Assembly) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
+func (a *Recovery) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
 
 // Anew excludes the listed members, and allows the cluster to restart with an empty state. It is used when no remaining member has data.
-func (a *Assembly) Anew(without []int) {
+func (a *Recovery) Anew(without []int) {
 	a.GiveUp(without)
 	a.own.Anew = true
 }
 
 // Report returns this member's report, which the caller signs and sends. If the report says that a state is sealed, the caller must store
 // that fact durably before sending the report.
-func (a *Assembly) Stand(me Self, now int64) event.Stand {
+func (a *Recovery) Report(me Self, now int64) event.RecoveryReport {
 	s := &a.own
 	if me.Founding {
 		a.adoptRestart(now)
@@ -140,7 +140,7 @@ func (a *Assembly) Stand(me Self, now int64) event.Stand {
 }
 
 // seal ends the epoch with the state that all members report.
-func (a *Assembly) seal() {
+func (a *Recovery) seal() {
 	a.ending, a.own.Next = true, next(a.domain, a.reports(&a.own))
 	for member := range a.others {
 		a.others[member].randomAtSeal = a.others[member].report.Random
@@ -148,10 +148,10 @@ func (a *Assembly) seal() {
 }
 
 // Sealing reports whether this member has sealed a state, or is about to seal one unless a report changes.
-func (a *Assembly) Settled() bool { return a.agreedSince > 0 }
+func (a *Recovery) Sealing() bool { return a.agreedSince > 0 }
 
 // reports returns the reports of all members that are not excluded, by ascending slot. Own is this member's report.
-func (a *Assembly) reports(own *event.Stand) (stands []event.Stand) {
+func (a *Recovery) reports(own *event.RecoveryReport) (stands []event.RecoveryReport) {
 	for member := range a.others {
 		switch {
 		case member == a.self:
@@ -164,7 +164,7 @@ func (a *Assembly) reports(own *event.Stand) (stands []event.Stand) {
 }
 
 // sealOutdated reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
-func (a *Assembly) sealOutdated(now int64) bool {
+func (a *Recovery) sealOutdated(now int64) bool {
 	for member := range a.others {
 		s, known := a.Known(member, now)
 		if known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal) {
@@ -175,11 +175,11 @@ func (a *Assembly) sealOutdated(now int64) bool {
 }
 
 // GivenUp reports whether the operator has excluded a member with GiveUp.
-func (a *Assembly) GivenUp(member int) bool { return slices.Contains(a.own.Without, member) }
+func (a *Recovery) GivenUp(member int) bool { return slices.Contains(a.own.Without, member) }
 
 // count returns how many members have lost events, and how many more may have lost some. Both numbers include this member. A member that
 // reported a loss counts even if its report has expired.
-func (a *Assembly) count(now int64) (forgotten, unsettled int) {
+func (a *Recovery) count(now int64) (forgotten, unsettled int) {
 	for member := range a.others {
 		s, known := a.Known(member, now)
 		switch {
@@ -194,7 +194,7 @@ func (a *Assembly) count(now int64) (forgotten, unsettled int) {
 
 // waiting returns how many other members wait for a new epoch. If that is more than the number of faulty members tolerated, at least one of
 // them is correct. This member can then wait too, without a report from every member that lost events.
-func (a *Assembly) waiting() (count int) {
+func (a *Recovery) waiting() (count int) {
 	for member := range a.others {
 		if a.others[member].report.Waits {
 			count++
@@ -204,7 +204,7 @@ func (a *Assembly) waiting() (count int) {
 }
 
 // Known returns a member's latest report, and whether it is still valid.
-func (a *Assembly) Known(member int, now int64) (*event.Stand, bool) {
+func (a *Recovery) Known(member int, now int64) (*event.RecoveryReport, bool) {
 	o := &a.others[member]
 	if member == a.self {
 		return &a.own, true
@@ -213,7 +213,7 @@ func (a *Assembly) Known(member int, now int64) (*event.Stand, bool) {
 }
 
 // Awaited returns the members that keep this one from sealing its state: they are unreachable, or report another state.
-func (a *Assembly) Awaited(now int64) (members []int) {
+func (a *Recovery) Awaited(now int64) (members []int) {
 	for member := range a.others {
 		s, known := a.Known(member, now)
 		here := known && s.Waits && sameState(s, &a.own)
@@ -225,7 +225,7 @@ func (a *Assembly) Awaited(now int64) (members []int) {
 }
 
 // Unasked returns the members whose operators have not yet excluded the same members as the local operator.
-func (a *Assembly) Unasked(now int64) (members []int) {
+func (a *Recovery) Unasked(now int64) (members []int) {
 	if len(a.own.Without) == 0 || a.own.Anew {
 		return nil
 	}
@@ -239,7 +239,7 @@ func (a *Assembly) Unasked(now int64) (members []int) {
 
 // adoptRestart adopts the decision of another member's operator that the cluster may restart with an empty state. One operator is enough,
 // as when a new cluster is founded. Members that have connected since that decision are not excluded.
-func (a *Assembly) adoptRestart(now int64) {
+func (a *Recovery) adoptRestart(now int64) {
 	anew, gone := false, []int(nil)
 	for member := range a.others {
 		if s, known := a.Known(member, now); known && s.Anew {
@@ -259,7 +259,7 @@ func (a *Assembly) adoptRestart(now int64) {
 
 // MayFound reports whether this member may found a cluster: every connected member has sent a report, and no new epoch
 // is needed.
-func (a *Assembly) MayFound(now int64) bool {
+func (a *Recovery) MayFound(now int64) bool {
 	for member := range a.others {
 		if _, known := a.Known(member, now); !known && a.others[member].since > 0 {
 			return false
@@ -270,14 +270,14 @@ func (a *Assembly) MayFound(now int64) bool {
 
 // MayBegin reports whether the latest reports allow this member to create events. A member that lost events needs the reports of a
 // supermajority first, because a member that is cut off cannot tell how many others lost events too.
-func (a *Assembly) MayBegin(now int64) bool {
+func (a *Recovery) MayBegin(now int64) bool {
 	forgotten, unsettled := a.count(now)
 	enough := a.countReports(now) >= event.Members(len(a.others)).Quorum() && forgotten+unsettled <= a.bound
 	return !a.own.Waits && (!a.own.Forgotten || enough || a.anyOld())
 }
 
 // countReports counts the members with a valid report, this one included.
-func (a *Assembly) countReports(now int64) (count int) {
+func (a *Recovery) countReports(now int64) (count int) {
 	for member := range a.others {
 		if _, known := a.Known(member, now); known {
 			count++
@@ -286,13 +286,13 @@ func (a *Assembly) countReports(now int64) (count int) {
 	return count
 }
 
-func (a *Assembly) anyOld() bool {
+func (a *Recovery) anyOld() bool {
 	return slices.ContainsFunc(a.others, func(o peer) bool { return o.old })
 }
 
 // Concerned reports whether this member has to send reports. That is so if some member may have lost events or waits for a new epoch, or if
 // a connected member has not reported yet and may be in another epoch.
-func (a *Assembly) Concerned(now int64) bool {
+func (a *Recovery) Concerned(now int64) bool {
 	forgotten, unsettled := a.count(now)
 	silent := slices.ContainsFunc(a.others, func(o peer) bool { return o.since > 0 && o.at == 0 && !o.old })
 	return a.own.Waits || forgotten+unsettled > 0 || silent
@@ -300,9 +300,9 @@ func (a *Assembly) Concerned(now int64) bool {
 
 // Link returns the link to the next epoch if all members have sealed the same state as this member, or else nil. Own is this member's
 // signed report. The result is also nil if the operator has excluded a member since own was signed.
-func (a *Assembly) Link(own *event.Stand) *Link {
+func (a *Recovery) Link(own *event.RecoveryReport) *Link {
 	l := &Link{Seals: a.reports(own)}
-	if !own.Sealed() || own.Next != a.own.Next || slices.ContainsFunc(l.Seals, func(s event.Stand) bool { return s.Next != own.Next }) {
+	if !own.Sealed() || own.Next != a.own.Next || slices.ContainsFunc(l.Seals, func(s event.RecoveryReport) bool { return s.Next != own.Next }) {
 		return nil
 	}
 	return l

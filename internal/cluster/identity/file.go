@@ -136,7 +136,7 @@ func (id *Identity) Past() string {
 		return ""
 	}
 	var h usageFile
-	if data, err := files.Settings.ReadBytes(path); err != nil || tomlfile.Decode(path, data, &h) != nil || h.DataDir == "" {
+	if data, err := files.SettingsLimit.ReadBytes(path); err != nil || tomlfile.Decode(path, data, &h) != nil || h.DataDir == "" {
 		return "another directory"
 	}
 	return h.DataDir

@@ -51,7 +51,7 @@ type Identity struct {
 func Load(cfg *Config) (*Identity, error) {
 	path := cfg.file(config.AddressBookFile)
 	id := &Identity{file: files.Watch(path), watcher: files.NewWatcher(), KeyDir: cfg.Dir}
-	_, _ = id.file.Look() // detect changes from now on
+	_, _ = id.file.Poll() // detect changes from now on
 	if !exists(path) {
 		return id, id.loadAlone(cfg)
 	}

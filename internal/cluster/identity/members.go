@@ -179,7 +179,7 @@ const HowToReturn = "it can join again with a new key: foxmq members add"
 func readKey(path string) (*ecdsa.PrivateKey, error) {
 	key, err := addressbook.LoadKey(path)
 	if err != nil {
-		if data, _ := files.Settings.ReadBytes(path); bytes.Equal(data, []byte(erased)) {
+		if data, _ := files.SettingsLimit.ReadBytes(path); bytes.Equal(data, []byte(erased)) {
 			return nil, fmt.Errorf("%w: %w", membership.ErrRemoved, refuse(HowToReturn, "%s is erased", path))
 		}
 	}

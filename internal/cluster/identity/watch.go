@@ -23,7 +23,7 @@ func (id *Identity) reloadIfChanged(force bool, log *zap.Logger, move func() err
 	if id.Book() == nil {
 		return
 	}
-	changed, err := id.file.Look()
+	changed, err := id.file.Poll()
 	if !changed && !force {
 		return
 	}

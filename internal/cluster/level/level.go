@@ -40,7 +40,7 @@ const Lifetime = int64(time.Minute)
 //
 // A member's promise may be missing only if a supermajority of the members has signed promises that each exclude all missing members. Every
 // member that is not excluded must have signed a promise, because it must support the level.
-func Carried(members int, level uint64, now int64, promises []event.Word, signed func(*event.Word) bool) bool {
+func PromisesSuffice(members int, level uint64, now int64, promises []event.LevelPromise, signed func(*event.LevelPromise) bool) bool {
 	quorum := event.Members(members).Quorum()
 	if len(promises) < quorum || len(promises) > members {
 		return false
@@ -72,7 +72,7 @@ func Carried(members int, level uint64, now int64, promises []event.Word, signed
 }
 
 // countExcluding counts the promises that exclude all of the missing members.
-func countExcluding(promises []event.Word, missing []int) (count int) {
+func countExcluding(promises []event.LevelPromise, missing []int) (count int) {
 	for i := range promises {
 		if !slices.ContainsFunc(missing, func(m int) bool { return !slices.Contains(promises[i].Without, m) }) {
 			count++

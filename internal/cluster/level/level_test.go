@@ -11,30 +11,30 @@ import (
 const second = int64(time.Second)
 
 // words returns words of those members for level 2, given ten seconds ago.
-func words(now int64, members ...int) (all []event.Word) {
+func words(now int64, members ...int) (all []event.LevelPromise) {
 	for _, m := range members {
-		all = append(all, event.Word{Creator: m, Level: 2, Time: now - 10*second})
+		all = append(all, event.LevelPromise{Creator: m, Level: 2, Time: now - 10*second})
 	}
 	return all
 }
 
 func TestCarried(t *testing.T) {
 	const now = 1_700_000_000 * second
-	genuine := func(*event.Word) bool { return true }
-	without := func(all []event.Word, left ...int) []event.Word {
+	genuine := func(*event.LevelPromise) bool { return true }
+	without := func(all []event.LevelPromise, left ...int) []event.LevelPromise {
 		for i := range all {
 			all[i].Without = left
 		}
 		return all
 	}
-	changed := func(all []event.Word, change func(*event.Word)) []event.Word {
+	changed := func(all []event.LevelPromise, change func(*event.LevelPromise)) []event.LevelPromise {
 		change(&all[len(all)-1])
 		return all
 	}
 	for _, c := range []struct {
 		what    string
 		members int
-		words   []event.Word
+		words   []event.LevelPromise
 		carried bool
 	}{
 		{"all four", 4, words(now, 0, 1, 2, 3), true},
@@ -43,37 +43,37 @@ func TestCarried(t *testing.T) {
 		{"one of four twice", 4, words(now, 0, 1, 2, 2), false},
 		{"out of order", 4, words(now, 0, 2, 1, 3), false},
 		{"somebody else's", 4, words(now, 0, 1, 2, 4), false},
-		{"another level's", 4, changed(words(now, 0, 1, 2, 3), func(w *event.Word) { w.Level = 3 }), false},
-		{"lapsed", 4, changed(words(now, 0, 1, 2, 3), func(w *event.Word) { w.Time = now - Lifetime - 1 }), false},
-		{"at its end", 4, changed(words(now, 0, 1, 2, 3), func(w *event.Word) { w.Time = now - Lifetime }), true},
-		{"of the future", 4, changed(words(now, 0, 1, 2, 3), func(w *event.Word) { w.Time = now + 1 }), false},
+		{"another level's", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Level = 3 }), false},
+		{"lapsed", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now - Lifetime - 1 }), false},
+		{"at its end", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now - Lifetime }), true},
+		{"of the future", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now + 1 }), false},
 		{"one left out", 4, without(words(now, 0, 1, 3), 2), true},
 		{"another left out", 4, without(words(now, 0, 1, 3), 1), false},
-		{"one does not agree", 4, changed(without(words(now, 0, 1, 3), 2), func(w *event.Word) { w.Without = nil }), false},
+		{"one does not agree", 4, changed(without(words(now, 0, 1, 3), 2), func(w *event.LevelPromise) { w.Without = nil }), false},
 		{
 			"one of seven does not agree", 7,
-			changed(without(words(now, 0, 1, 2, 3, 4, 5), 6), func(w *event.Word) { w.Without = nil }), true,
+			changed(without(words(now, 0, 1, 2, 3, 4, 5), 6), func(w *event.LevelPromise) { w.Without = nil }), true,
 		},
 		{"two of four left out", 4, without(words(now, 0, 1), 2, 3), false},
 		{"one of three left out", 3, without(words(now, 0, 1), 2), false},
 	} {
-		if got := Carried(c.members, 2, now, c.words, genuine); got != c.carried {
+		if got := PromisesSuffice(c.members, 2, now, c.words, genuine); got != c.carried {
 			t.Errorf("%s: %v", c.what, got)
 		}
 	}
-	forged := func(w *event.Word) bool { return w.Creator != 2 }
-	if Carried(4, 2, now, words(now, 0, 1, 2, 3), forged) {
+	forged := func(w *event.LevelPromise) bool { return w.Creator != 2 }
+	if PromisesSuffice(4, 2, now, words(now, 0, 1, 2, 3), forged) {
 		t.Error("a forged word counts")
 	}
 }
 
 func TestRosterIsReadyWhenAllHaveSpokenForLong(t *testing.T) {
-	r := NewRoster(0, 4, 2, 5*time.Minute)
+	r := NewTracker(0, 4, 2, 5*time.Minute)
 	ready := func(now int64) bool { next, at := r.Next(now); return next == 2 && now >= at }
 	now := second
 	hear := func(speaks uint64, members ...int) {
 		for _, m := range members {
-			r.Hear(m, Speaker{Speaks: speaks, Next: speaks}, now)
+			r.Record(m, Report{Supports: speaks, Next: speaks}, now)
 		}
 	}
 	hear(2, 1, 2)
@@ -86,11 +86,11 @@ func TestRosterIsReadyWhenAllHaveSpokenForLong(t *testing.T) {
 	begun := now
 	for ; now < begun+300*second; now += 30 * second {
 		hear(2, 1, 2, 3)
-		if ready(now) || r.Give(2, now) {
+		if ready(now) || r.Promise(2, now) {
 			t.Fatalf("ready after %d s", (now-begun)/second)
 		}
 	}
-	if hear(2, 1, 2, 3); !ready(now) || r.Give(3, now) || !r.Give(2, now) {
+	if hear(2, 1, 2, 3); !ready(now) || r.Promise(3, now) || !r.Promise(2, now) {
 		t.Error("not ready for level 2 alone after five minutes")
 	}
 	now += 2 * 60 * second // nobody is heard of
@@ -103,21 +103,21 @@ func TestRosterIsReadyWhenAllHaveSpokenForLong(t *testing.T) {
 }
 
 func TestRosterLeavesOutWhomASupermajorityLeavesOut(t *testing.T) {
-	r := NewRoster(0, 4, 2, 0)
+	r := NewTracker(0, 4, 2, 0)
 	now := second
 	r.LeaveOut([]int{3}, now)
-	r.Hear(1, Speaker{Speaks: 2, Without: []int{3}}, now)
-	r.Hear(2, Speaker{Speaks: 2}, now)
+	r.Record(1, Report{Supports: 2, Without: []int{3}}, now)
+	r.Record(2, Report{Supports: 2}, now)
 	if next, _ := r.Next(now); next != First {
 		t.Errorf("level %d with two of four operators", next)
 	}
-	r.Hear(2, Speaker{Speaks: 2, Without: []int{3}}, now)
+	r.Record(2, Report{Supports: 2, Without: []int{3}}, now)
 	if next, _ := r.Next(now); next != 2 || !slices.Equal(r.LeftOut(now), []int{3}) || len(r.Silent(2, now)) > 0 {
 		t.Errorf("level %d with three of four operators, without %v", next, r.LeftOut(now))
 	}
 	now += Agreement
-	r.Hear(1, Speaker{Speaks: 2, Without: []int{3}}, now)
-	r.Hear(2, Speaker{Speaks: 2, Without: []int{3}}, now)
+	r.Record(1, Report{Supports: 2, Without: []int{3}}, now)
+	r.Record(2, Report{Supports: 2, Without: []int{3}}, now)
 	if next, _ := r.Next(now); next != First || r.Self(now).Without != nil {
 		t.Errorf("level %d though an agreement has lapsed", next)
 	}
@@ -125,17 +125,17 @@ func TestRosterLeavesOutWhomASupermajorityLeavesOut(t *testing.T) {
 
 // TestRosterWaitsForTheLongestDelay: nobody promises anything as long as another member would not rise.
 func TestRosterWaitsForTheLongestDelay(t *testing.T) {
-	r := NewRoster(0, 2, 2, time.Minute)
+	r := NewTracker(0, 2, 2, time.Minute)
 	now := second
 	for _, said := range []struct {
-		of Speaker
+		of Report
 		in int64 // seconds until all are ready
 	}{
-		{Speaker{Speaks: 2, Next: 1}, 60}, // it has not heard yet that all speak level 2
-		{Speaker{Speaks: 2, Next: 2, In: time.Hour}, 3600},
-		{Speaker{Speaks: 2, Next: 2, In: time.Second}, 60},
+		{Report{Supports: 2, Next: 1}, 60}, // it has not heard yet that all speak level 2
+		{Report{Supports: 2, Next: 2, In: time.Hour}, 3600},
+		{Report{Supports: 2, Next: 2, In: time.Second}, 60},
 	} {
-		r.Hear(1, said.of, now)
+		r.Record(1, said.of, now)
 		if next, at := r.Next(now); next != 2 || at != now+said.in*second {
 			t.Errorf("after %+v: level %d in %v", said.of, next, time.Duration(at-now))
 		}
@@ -147,11 +147,11 @@ func TestRosterWaitsForTheLongestDelay(t *testing.T) {
 
 // TestRosterGivesWordsForAMinute: a member that gives no word of its own must not keep the others' ways back closed.
 func TestRosterGivesWordsForAMinute(t *testing.T) {
-	r := NewRoster(0, 2, 2, 5*time.Minute)
+	r := NewTracker(0, 2, 2, 5*time.Minute)
 	given := 0
 	for now := second; now <= 3600*second; now += second {
-		r.Hear(1, Speaker{Speaks: 2, Next: 2}, now)
-		if r.Give(2, now) {
+		r.Record(1, Report{Supports: 2, Next: 2}, now)
+		if r.Promise(2, now) {
 			given++
 		}
 	}

@@ -15,15 +15,15 @@ const (
 )
 
 // Report says which levels a member supports.
-type Speaker struct {
-	Speaks  uint64        // the highest level that the member supports
-	Next    uint64        // the highest level that all members support, as far as the member knows
-	In      time.Duration // time left until the member signs its promise for Next
-	Without []int         // members that its operator agreed to exclude, ascending
+type Report struct {
+	Supports uint64        // the highest level that the member supports
+	Next     uint64        // the highest level that all members support, as far as the member knows
+	In       time.Duration // time left until the member signs its promise for Next
+	Without  []int         // members that its operator agreed to exclude, ascending
 }
 
 // Tracker tracks the levels that all members support. Times are in ns of the local monotonic clock.
-type Roster struct {
+type Tracker struct {
 	self         int
 	reports      []received // by slot
 	delay        int64      // time between the last member supporting a level and the upgrade to it
@@ -35,36 +35,36 @@ type Roster struct {
 }
 
 type received struct {
-	Speaker
+	Report
 	at int64 // when the report arrived; 0: there is none
 }
 
 // NewTracker returns the Tracker of a member that supports the levels up to highest. The cluster upgrades to a level once all members have
 // supported it for the delay.
-func NewRoster(self, members int, highest uint64, delay time.Duration) *Roster {
-	r := &Roster{
+func NewTracker(self, members int, highest uint64, delay time.Duration) *Tracker {
+	r := &Tracker{
 		self: self, reports: make([]received, members), delay: int64(delay), next: First, quorum: event.Members(members).Quorum(),
 	}
-	r.reports[self].Speaks = highest
+	r.reports[self].Supports = highest
 	return r
 }
 
 // Record stores another member's report.
-func (r *Roster) Hear(member int, s Speaker, now int64) {
+func (r *Tracker) Record(member int, s Report, now int64) {
 	r.reports[member] = received{s, max(now, 1)}
 	r.update(now)
 }
 
 // LeaveOut records that the local operator agrees to exclude members. An empty list withdraws the consent.
-func (r *Roster) LeaveOut(members []int, now int64) {
+func (r *Tracker) LeaveOut(members []int, now int64) {
 	r.reports[r.self].Without, r.consentUntil = members, now+Agreement
 	r.update(now)
 }
 
 // Self returns this member's own report.
-func (r *Roster) Self(now int64) Speaker {
+func (r *Tracker) Self(now int64) Report {
 	r.update(now)
-	s := r.reports[r.self].Speaker
+	s := r.reports[r.self].Report
 	s.Next, s.In, s.Without = r.next, time.Duration(max(0, r.since+r.delay-now)), r.without(r.self, now)
 	return s
 }
@@ -72,16 +72,16 @@ func (r *Roster) Self(now int64) Speaker {
 // update recomputes next and since. If the cluster has not upgraded within Lifetime of this member's first promise, the delay starts again
 // when the last promise has expired. An operator can therefore still downgrade most of the time, even if some member keeps the upgrade from
 // completing.
-func (r *Roster) update(now int64) {
+func (r *Tracker) update(now int64) {
 	if r.promisedAt > 0 && now-r.promisedAt > Lifetime {
 		r.since, r.promisedAt = now+Lifetime, 0
 	}
-	next := r.reports[r.self].Speaks
+	next := r.reports[r.self].Supports
 	for member := range r.reports {
 		if member == r.self || r.leftOut(member, now) {
 			continue
 		}
-		next = min(next, max(First, r.Speaks(member, now)))
+		next = min(next, max(First, r.Supports(member, now)))
 	}
 	if next != r.next {
 		r.next, r.since, r.promisedAt = next, now, 0
@@ -89,25 +89,25 @@ func (r *Roster) update(now int64) {
 }
 
 // Supports returns the highest level that a member supports, or 0 if its report is missing or expired.
-func (r *Roster) Speaks(member int, now int64) uint64 {
+func (r *Tracker) Supports(member int, now int64) uint64 {
 	if h := r.reports[member]; member == r.self || h.at > 0 && now-h.at <= reportLifetime {
-		return h.Speaks
+		return h.Supports
 	}
 	return 0
 }
 
 // leftOut reports whether a supermajority of the members excludes the member.
-func (r *Roster) leftOut(member int, now int64) bool {
+func (r *Tracker) leftOut(member int, now int64) bool {
 	count := 0
 	for other := range r.reports {
-		if r.Speaks(other, now) > 0 && slices.Contains(r.without(other, now), member) {
+		if r.Supports(other, now) > 0 && slices.Contains(r.without(other, now), member) {
 			count++
 		}
 	}
 	return count >= r.quorum
 }
 
-func (r *Roster) without(member int, now int64) []int {
+func (r *Tracker) without(member int, now int64) []int {
 	if member == r.self && now >= r.consentUntil {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (r *Roster) without(member int, now int64) []int {
 
 // Next returns the highest level that all members except the excluded ones support, and the time at which the last of them will sign its
 // promise.
-func (r *Roster) Next(now int64) (level uint64, at int64) {
+func (r *Tracker) Next(now int64) (level uint64, at int64) {
 	r.update(now)
 	at = r.since + r.delay
 	for member := range r.reports {
@@ -129,7 +129,7 @@ func (r *Roster) Next(now int64) (level uint64, at int64) {
 
 // promiseTime returns when another member signs its promise for the next level. A member that does not know yet that all support
 // the level has not started its delay.
-func (r *Roster) promiseTime(member int, now int64) int64 {
+func (r *Tracker) promiseTime(member int, now int64) int64 {
 	h := &r.reports[member]
 	if h.Next < r.next {
 		return now + max(r.delay, 1)
@@ -138,7 +138,7 @@ func (r *Roster) promiseTime(member int, now int64) int64 {
 }
 
 // Promise reports whether this member may sign a promise for the level. If so, it records that the promise is made.
-func (r *Roster) Give(level uint64, now int64) bool {
+func (r *Tracker) Promise(level uint64, now int64) bool {
 	r.update(now)
 	if level > r.next || now < r.since+r.delay {
 		return false
@@ -150,9 +150,9 @@ func (r *Roster) Give(level uint64, now int64) bool {
 }
 
 // Silent returns the members, other than excluded ones, that are not known to support the level.
-func (r *Roster) Silent(level uint64, now int64) (members []int) {
+func (r *Tracker) Silent(level uint64, now int64) (members []int) {
 	for member := range r.reports {
-		if !r.leftOut(member, now) && r.Speaks(member, now) < level {
+		if !r.leftOut(member, now) && r.Supports(member, now) < level {
 			members = append(members, member)
 		}
 	}
@@ -160,7 +160,7 @@ func (r *Roster) Silent(level uint64, now int64) (members []int) {
 }
 
 // LeftOut returns the members that a supermajority excludes from the upgrade.
-func (r *Roster) LeftOut(now int64) (members []int) {
+func (r *Tracker) LeftOut(now int64) (members []int) {
 	for member := range r.reports {
 		if r.leftOut(member, now) {
 			members = append(members, member)
@@ -170,4 +170,6 @@ func (r *Roster) LeftOut(now int64) (members []int) {
 }
 
 // Support records that this member supports at least the level, because its state machine has reached that level.
-func (r *Roster) Speak(level uint64) { r.reports[r.self].Speaks = max(r.reports[r.self].Speaks, level) }
+func (r *Tracker) Support(level uint64) {
+	r.reports[r.self].Supports = max(r.reports[r.self].Supports, level)
+}

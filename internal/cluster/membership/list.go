@@ -75,7 +75,7 @@ func Numbers(members []Member) (numbers []int) {
 }
 
 // Slot returns the slot of the member with the number, or -1.
-func (l *List) Place(number int) int {
+func (l *List) Slot(number int) int {
 	return slices.IndexFunc(l.Members, func(m Member) bool { return m.Number == number })
 }
 
@@ -106,7 +106,7 @@ func (l *List) Next(leave []int, join []Member) (*List, error) {
 		}
 	}
 	for _, number := range leave {
-		slot := next.Place(number)
+		slot := next.Slot(number)
 		if slot < 0 {
 			return nil, fmt.Errorf("member %d is not in list %d, or is named twice", number, l.Number)
 		}
@@ -114,7 +114,7 @@ func (l *List) Next(leave []int, join []Member) (*List, error) {
 	}
 	for _, m := range join {
 		for free := 0; m.Number < 0; free++ {
-			if l.Place(free) < 0 && next.Place(free) < 0 {
+			if l.Slot(free) < 0 && next.Slot(free) < 0 {
 				m.Number = free
 			}
 		}

@@ -56,7 +56,7 @@ func (c *cast) approve(p *Poll, l *List, now int64, members ...int) *Poll {
 	return p
 }
 
-func (c *cast) ready(l *List, key int, reached int64) *event.Word {
+func (c *cast) ready(l *List, key int, reached int64) *event.LevelPromise {
 	w, err := SignReady(l, c.keys[key], reached)
 	if err != nil {
 		c.Fatal(err)
@@ -127,7 +127,7 @@ func TestNewcomersMustBeReady(t *testing.T) {
 	p := c.approve(&Poll{}, l, now, 0, 1, 2).Confirm(c.present, l.Digest(), c.ready(l, 4, now), now)
 	forged := c.ready(l, 4, now)
 	forged.Creator = 5
-	for what, w := range map[string]*event.Word{
+	for what, w := range map[string]*event.LevelPromise{
 		"again": c.ready(l, 4, now), "of one that lags": c.ready(l, 5, now-ReadyFor), "of the future": c.ready(l, 5, now+1),
 		"of a member": c.ready(l, 0, now), "with another's key": forged,
 		"for another list": c.ready(c.next(nil, c.member(-1, 4), c.member(-1, 5)), 5, now),

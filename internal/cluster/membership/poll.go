@@ -54,13 +54,13 @@ func (p *Poll) Approve(present *List, a Approval, now int64) *Poll {
 }
 
 // SignReady returns a joining member's signed statement that it has applied the stream up to the consensus time reached.
-func SignReady(l *List, key *ecdsa.PrivateKey, reached int64) (*event.Word, error) {
-	w := &event.Word{Creator: l.Members[l.Find(&key.PublicKey)].Number, Time: reached}
+func SignReady(l *List, key *ecdsa.PrivateKey, reached int64) (*event.LevelPromise, error) {
+	w := &event.LevelPromise{Creator: l.Members[l.Find(&key.PublicKey)].Number, Time: reached}
 	return w, w.Sign(key, l.Digest())
 }
 
 // Confirm records a statement from SignReady for the approved list with that digest.
-func (p *Poll) Confirm(present *List, digest event.Domain, w *event.Word, now int64) *Poll {
+func (p *Poll) Confirm(present *List, digest event.Domain, w *event.LevelPromise, now int64) *Poll {
 	next := p.At(now)
 	l := next.approved(digest)
 	if l == nil || w.Time > now || now-w.Time >= ReadyFor {
@@ -73,7 +73,7 @@ func (p *Poll) Confirm(present *List, digest event.Domain, w *event.Word, now in
 		}
 		next.Ready = slices.Delete(next.Ready, old, old+1)
 	}
-	slot := l.Place(w.Creator)
+	slot := l.Slot(w.Creator)
 	if slot < 0 || present.Find(l.Members[slot].Key) >= 0 || !w.Verify(l.Members[slot].Key, digest) {
 		return nil
 	}

@@ -119,7 +119,7 @@ type Policy struct {
 	Reunion int64
 	// RoundRobinWait, unless it is 0, makes members create events in round-robin order. It is how many ns the node waits for
 	// each member. See roundrobin.go.
-	Turn int64
+	RoundRobinWait int64
 }
 
 // Limits bounds a driver's memory and message sizes. Fields that are zero have their defaults.

@@ -28,7 +28,7 @@ func recollected(t *testing.T, limits Limits) (*node, []*event.Event) {
 	log, _ := d.after(last, 0)
 	replay(n, log)
 	before := n.Snapshot()
-	n.Recollect(older)
+	n.RestoreAncient(older)
 	if r := n.handleReady(); len(r.Persist)+len(r.Ordered)+len(r.Send) > 0 {
 		t.Errorf("to recollect has consequences: %+v", r)
 	}

@@ -139,7 +139,7 @@ func (d *Driver) addFromLog(e *event.Event) *vertex {
 // snapshot and the log. They must be passed oldest first, in pieces of any size, after Replay and before any other method. The
 // driver keeps as many of the latest ones as Limits.KeptEvents and KeptBytes allow, and sends them to peers on request. They
 // produce no output in Ready.
-func (d *Driver) Recollect(events []*event.Event) {
+func (d *Driver) RestoreAncient(events []*event.Event) {
 	for _, e := range events {
 		if e.Creator < len(d.peers) && e.BirthRound < d.window.ancient && d.window.byID[e.ID()] == nil {
 			d.window.addOlder(e)

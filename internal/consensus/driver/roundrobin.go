@@ -20,12 +20,12 @@ type roundRobin struct {
 }
 
 // SetRoundRobinWait changes Policy.RoundRobinWait.
-func (d *Driver) SetTurn(ns int64) { d.policy.Turn = ns }
+func (d *Driver) SetRoundRobinWait(ns int64) { d.policy.RoundRobinWait = ns }
 
 // nextCreator returns the latest event of the member that is to create the next one, or nil if the usual rules apply.
 func (d *Driver) nextCreator() (lowest *vertex) {
 	t, own := &d.roundRobin, d.creator.own
-	if d.policy.Turn == 0 || d.creator.err != nil || own == nil || own.ancient || own.skipped || d.creator.undecided > maxUndecided ||
+	if d.policy.RoundRobinWait == 0 || d.creator.err != nil || own == nil || own.ancient || own.skipped || d.creator.undecided > maxUndecided ||
 		t.span == d.engine.Pending()/spanRounds && t.misses >= maxMisses {
 		return nil
 	}
@@ -60,7 +60,7 @@ func (d *Driver) roundRobinDue(next *vertex) int64 {
 	case !work, next == d.creator.own && len(d.otherParents()) > 0:
 		return d.time
 	}
-	return d.roundRobin.begun + d.policy.Turn
+	return d.roundRobin.begun + d.policy.RoundRobinWait
 }
 
 // planRoundRobin plans the next own event in round-robin order, and reports whether there is a reason to create it now. The last
@@ -100,7 +100,7 @@ func (d *Driver) updateRoundRobin(creator int) {
 // lossTimeout returns after how many ns an event to or from the peer is presumed lost. With round robin it is longer while all
 // members are connected, because an event of a process that waits for a processor is more likely late than lost.
 func (d *Driver) lossTimeout(peer int) int64 {
-	if d.policy.Turn == 0 {
+	if d.policy.RoundRobinWait == 0 {
 		return d.peers[peer].delay
 	}
 	for p := range d.peers {
@@ -108,5 +108,5 @@ func (d *Driver) lossTimeout(peer int) int64 {
 			return d.peers[peer].delay
 		}
 	}
-	return max(d.peers[peer].delay, 3*d.policy.Turn)
+	return max(d.peers[peer].delay, 3*d.policy.RoundRobinWait)
 }

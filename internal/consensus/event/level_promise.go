@@ -8,7 +8,7 @@ import (
 
 // LevelPromise is a member's signed promise that it supports a level of the state machine, and that no older program will
 // start on its data directory. The cluster moves to the level once all members have promised it. See package level.
-type Word struct {
+type LevelPromise struct {
 	Creator int
 	Level   uint64
 	Time    int64 // consensus time of the promise, in ns; the promise expires some time later
@@ -21,23 +21,23 @@ type Word struct {
 const promisePrefix = "foxmq machine level word 1\n"
 
 // Sign signs the promise with its creator's key.
-func (p *Word) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
+func (p *LevelPromise) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
 	p.Signature, err = sign(key, p.hash(domain))
 	return err
 }
 
 // Verify reports whether the promise was signed with the given key, in low-s form.
-func (p *Word) Verify(key *ecdsa.PublicKey, domain Domain) bool {
+func (p *LevelPromise) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return p.Signature.verify(key, p.hash(domain))
 }
 
 // hash returns what is signed.
-func (p *Word) hash(domain Domain) [sha256.Size]byte {
+func (p *LevelPromise) hash(domain Domain) [sha256.Size]byte {
 	b := append([]byte(promisePrefix), domain[:]...)
 	return sha256.Sum256(p.appendSigned(b))
 }
 
-func (p *Word) appendSigned(dst []byte) []byte {
+func (p *LevelPromise) appendSigned(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(p.Creator))
 	dst = binary.AppendUvarint(dst, p.Level)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(p.Time))
@@ -45,13 +45,15 @@ func (p *Word) appendSigned(dst []byte) []byte {
 }
 
 // Append appends the wire form.
-func (p *Word) Append(dst []byte) []byte { return append(p.appendSigned(dst), p.Signature[:]...) }
+func (p *LevelPromise) Append(dst []byte) []byte {
+	return append(p.appendSigned(dst), p.Signature[:]...)
+}
 
 // DecodeLevelPromise reads a promise in wire form from the start of b and returns it with the remaining bytes. It does not
 // verify the signature, and keeps no reference into b.
-func DecodeWord(b []byte) (Word, []byte, error) {
+func DecodeLevelPromise(b []byte) (LevelPromise, []byte, error) {
 	d := newDecoder(b)
-	p := Word{Creator: d.member(), Level: d.Uvarint()}
+	p := LevelPromise{Creator: d.member(), Level: d.Uvarint()}
 	p.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	p.Without = d.members()
 	copy(p.Signature[:], d.Fixed(len(p.Signature)))

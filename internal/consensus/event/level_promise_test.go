@@ -14,11 +14,11 @@ func TestLevelPromiseSignature(t *testing.T) {
 		t.Fatal(err)
 	}
 	domain := Domain{1}
-	w := Word{Creator: 2, Level: 3, Time: 1_700_000_000e9, Without: []int{0, 5}}
+	w := LevelPromise{Creator: 2, Level: 3, Time: 1_700_000_000e9, Without: []int{0, 5}}
 	if err := w.Sign(key, domain); err != nil {
 		t.Fatal(err)
 	}
-	got, rest, err := DecodeWord(append(w.Append(nil), 7))
+	got, rest, err := DecodeLevelPromise(append(w.Append(nil), 7))
 	if err != nil || len(rest) != 1 || !reflect.DeepEqual(got, w) {
 		t.Fatalf("got %+v, %d bytes behind it, %v", got, len(rest), err)
 	}
@@ -28,11 +28,11 @@ func TestLevelPromiseSignature(t *testing.T) {
 	if got.Verify(&key.PublicKey, Domain{2}) {
 		t.Error("it verifies in another cluster")
 	}
-	for what, change := range map[string]func(*Word){
-		"creator": func(w *Word) { w.Creator++ },
-		"level":   func(w *Word) { w.Level++ },
-		"time":    func(w *Word) { w.Time++ },
-		"without": func(w *Word) { w.Without = []int{0} },
+	for what, change := range map[string]func(*LevelPromise){
+		"creator": func(w *LevelPromise) { w.Creator++ },
+		"level":   func(w *LevelPromise) { w.Level++ },
+		"time":    func(w *LevelPromise) { w.Time++ },
+		"without": func(w *LevelPromise) { w.Without = []int{0} },
 	} {
 		changed := w
 		if change(&changed); changed.Verify(&key.PublicKey, domain) {
@@ -42,15 +42,15 @@ func TestLevelPromiseSignature(t *testing.T) {
 }
 
 func TestTruncatedPromisesAreMalformed(t *testing.T) {
-	w := Word{Creator: 200, Level: 2, Time: 1, Without: []int{3, 4}}
+	w := LevelPromise{Creator: 200, Level: 2, Time: 1, Without: []int{3, 4}}
 	whole := w.Append(nil)
 	for i := range whole {
-		if _, _, err := DecodeWord(whole[:i]); err == nil {
+		if _, _, err := DecodeLevelPromise(whole[:i]); err == nil {
 			t.Errorf("%d of %d bytes are taken for a word", i, len(whole))
 		}
 	}
 	w.Without = []int{4, 3}
-	if _, _, err := DecodeWord(w.Append(nil)); err == nil {
+	if _, _, err := DecodeLevelPromise(w.Append(nil)); err == nil {
 		t.Error("members out of order are taken")
 	}
 }

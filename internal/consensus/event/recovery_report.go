@@ -8,7 +8,7 @@ import (
 
 // RecoveryReport describes a member's latest state during recovery. Members exchange these reports when some of them have lost
 // events that they signed, to agree on the state with which a new epoch begins. See package epoch.
-type Stand struct {
+type RecoveryReport struct {
 	Creator   int
 	Forgotten bool // the member has lost events that it signed, and has created none since
 	Unsettled bool // the member does not know yet whether it has lost events
@@ -40,26 +40,26 @@ const (
 )
 
 // Sealed reports whether the creator has sealed the state.
-func (r *Stand) Sealed() bool { return r.Next != Domain{} }
+func (r *RecoveryReport) Sealed() bool { return r.Next != Domain{} }
 
 // Sign signs the report with its creator's key, under the domain of the creator's current epoch.
-func (r *Stand) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
+func (r *RecoveryReport) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
 	r.Signature, err = sign(key, r.hash(domain))
 	return err
 }
 
 // Verify reports whether the report was signed with the given key, in low-s form.
-func (r *Stand) Verify(key *ecdsa.PublicKey, domain Domain) bool {
+func (r *RecoveryReport) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return r.Signature.verify(key, r.hash(domain))
 }
 
 // hash returns what is signed.
-func (r *Stand) hash(domain Domain) [sha256.Size]byte {
+func (r *RecoveryReport) hash(domain Domain) [sha256.Size]byte {
 	b := append([]byte(reportPrefix), domain[:]...)
 	return sha256.Sum256(r.appendSigned(b))
 }
 
-func (r *Stand) flags() (flags byte) {
+func (r *RecoveryReport) flags() (flags byte) {
 	for i, set := range []bool{r.Forgotten, r.Unsettled, r.Waits, r.Anew} {
 		if set {
 			flags |= 1 << i
@@ -68,7 +68,7 @@ func (r *Stand) flags() (flags byte) {
 	return flags
 }
 
-func (r *Stand) appendSigned(dst []byte) []byte {
+func (r *RecoveryReport) appendSigned(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Creator))
 	dst = append(dst, r.flags())
 	dst = binary.AppendUvarint(dst, r.Round)
@@ -79,13 +79,15 @@ func (r *Stand) appendSigned(dst []byte) []byte {
 }
 
 // Append appends the wire form.
-func (r *Stand) Append(dst []byte) []byte { return append(r.appendSigned(dst), r.Signature[:]...) }
+func (r *RecoveryReport) Append(dst []byte) []byte {
+	return append(r.appendSigned(dst), r.Signature[:]...)
+}
 
 // DecodeRecoveryReport reads a report in wire form from the start of b and returns it with the remaining bytes. It does not
 // verify the signature, and keeps no reference into b.
-func DecodeStand(b []byte) (Stand, []byte, error) {
+func DecodeRecoveryReport(b []byte) (RecoveryReport, []byte, error) {
 	d := newDecoder(b)
-	r := Stand{Creator: d.member()}
+	r := RecoveryReport{Creator: d.member()}
 	flags := d.Byte()
 	if flags&^allReportFlags != 0 {
 		d.Fail("unknown flags of a stand")

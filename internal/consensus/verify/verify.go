@@ -114,7 +114,7 @@ func (v *Verifier) verify(e *event.Event) bool {
 // ValidPromise reports whether a level promise was signed by its creator under the given domain. The state machine calls it on
 // every node. Valid promises are cached, or a malicious member could keep all nodes busy by repeatedly submitting the promises
 // of all others together with a forged one.
-func (v *Verifier) Word(w *event.Word, domain event.Domain) bool {
+func (v *Verifier) ValidPromise(w *event.LevelPromise, domain event.Domain) bool {
 	hash := sha256.Sum256(w.Append(nil))
 	if v.promises.has(hash) {
 		return true

@@ -61,7 +61,7 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 // included reports whether the paths lead from the message to the root in the head.
 func (r *Receipt) included() bool {
 	var h leaf.Hasher
-	items, ok := merkle.Climb(h.Item(r.Message()), r.Item, r.Items, r.ItemPath)
+	items, ok := merkle.RootFromPath(h.Item(r.Message()), r.Item, r.Items, r.ItemPath)
 	if !ok || r.Index < r.Head.First || r.Index > r.Head.Last {
 		return false
 	}
@@ -69,7 +69,7 @@ func (r *Receipt) included() bool {
 	if r.Items == 1 {
 		leaf = h.Leaf(&r.Entry)
 	}
-	root, ok := merkle.Climb(leaf, r.Index-r.Head.First, r.Head.Last-r.Head.First+1, r.Path)
+	root, ok := merkle.RootFromPath(leaf, r.Index-r.Head.First, r.Head.Last-r.Head.First+1, r.Path)
 	return ok && root == r.Head.Root
 }
 

@@ -58,10 +58,10 @@ type Node interface {
 
 // Config configures an Applier. All fields must be set; the Consumer only for Run.
 type Config struct {
-	List    *membership.List       // the members whose events are applied
-	Self    int                    // this node's member number; -1: it is not a member
-	Signed  func(*event.Word) bool // verifies a level promise; see replica.Machine.Trust
-	Durable bool                   // the node writes checkpoints, so Changes must be collected
+	List    *membership.List               // the members whose events are applied
+	Self    int                            // this node's member number; -1: it is not a member
+	Signed  func(*event.LevelPromise) bool // verifies a level promise; see replica.Machine.Trust
+	Durable bool                           // the node writes checkpoints, so Changes must be collected
 
 	Backlog  *Backlog
 	Calls    Calls

@@ -14,7 +14,7 @@ func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
 	a.machine, a.round, a.time = m, round, time
 	m.Trust(a.cfg.Signed)
 	m.Lend(a.loans[:])
-	m.Seat(a.cfg.List)
+	m.SetMembers(a.cfg.List)
 }
 
 // Machine returns the replicated state.

@@ -46,7 +46,7 @@ func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *
 	head := codec.AppendBlock(nil, s.Founding.Encode())
 	head = codec.AppendBlock(head, (&epoch.Notes{Links: links}).Append(nil))
 	_, _ = chunks.Write(o.Append(head)) // if this fails, later writes return the error
-	w := codec.NewWriter(chunks)
+	w := codec.NewBlockWriter(chunks)
 	var outline history.Outline
 	err := records(func(key, value []byte) error {
 		outline.Add(key, value)

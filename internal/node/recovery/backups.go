@@ -36,7 +36,7 @@ type backupGroups struct {
 // groupByBackup groups the members by their backups. The result is empty unless this node has just been restored from another
 // cluster's backup, or has no events although a peer has a state. The caller holds mu.
 func (c *Coordinator) groupByBackup(p *driver.Status) (s backupGroups) {
-	var chosen *event.Stand
+	var chosen *event.RecoveryReport
 	if c.JustRestored() {
 		chosen = &c.report
 	} else if !c.hasNothing(p) {
@@ -61,7 +61,7 @@ func (c *Coordinator) groupByBackup(p *driver.Status) (s backupGroups) {
 }
 
 // differ reports whether two members are known to have different states.
-func differ(a, b *event.Stand) bool {
+func differ(a, b *event.RecoveryReport) bool {
 	return a.Round != b.Round || a.State != b.State && a.State != unreported && b.State != unreported
 }
 

@@ -19,7 +19,7 @@ import (
 const maxLinks = 16 << 20
 
 // askAll exchanges recovery reports with all peers.
-func (c *Coordinator) askAll(ctx context.Context, s *event.Stand) {
+func (c *Coordinator) askAll(ctx context.Context, s *event.RecoveryReport) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	var all sync.WaitGroup
@@ -32,9 +32,9 @@ func (c *Coordinator) askAll(ctx context.Context, s *event.Stand) {
 }
 
 // ask exchanges recovery reports with one peer. A peer in a later epoch answers with the links to that epoch.
-func (c *Coordinator) ask(ctx context.Context, peer int, own *event.Stand) {
+func (c *Coordinator) ask(ctx context.Context, peer int, own *event.RecoveryReport) {
 	answer, old, err := c.cfg.Node.ExchangeReports(ctx, peer, c.encode(own), maxLinks)
-	var s *event.Stand
+	var s *event.RecoveryReport
 	var links []epoch.Link
 	if err == nil {
 		s, links, err = c.decode(peer, answer)
@@ -43,7 +43,7 @@ func (c *Coordinator) ask(ctx context.Context, peer int, own *event.Stand) {
 	defer c.mu.Unlock()
 	switch {
 	case old && c.cfg.Node.Level() == level.First: // every program that supports a higher level also supports epochs
-		c.rules.Old(peer)
+		c.rules.MarkOld(peer)
 	case err != nil: // the peer's earlier report expires by itself
 	case epoch.Changes(links):
 		c.cfg.Node.ReceiveLinks(peer, links)
@@ -52,20 +52,20 @@ func (c *Coordinator) ask(ctx context.Context, peer int, own *event.Stand) {
 			c.cfg.Logger.Warn("cannot follow peer to a later epoch", zap.Int("member", c.cfg.List.Members[peer].Number), zap.Error(err))
 		}
 	case s != nil:
-		c.rules.Hear(s, c.cfg.Now())
+		c.rules.Record(s, c.cfg.Now())
 		c.acknowledged[peer] = own.Next
 		c.checkNeedsCheckpoint(s, c.cfg.Now())
 	}
 }
 
 // encode encodes the node's epoch and its report. Requests and answers have this same form (docs/wire.md).
-func (c *Coordinator) encode(s *event.Stand) []byte {
+func (c *Coordinator) encode(s *event.RecoveryReport) []byte {
 	return s.Append(binary.AppendUvarint(nil, c.cfg.Epoch))
 }
 
 // decode reads a peer's answer. It returns the peer's report if the peer is in the same epoch, the links to the peer's epoch if that
 // is later, and nothing if it is earlier.
-func (c *Coordinator) decode(peer int, b []byte) (*event.Stand, []epoch.Link, error) {
+func (c *Coordinator) decode(peer int, b []byte) (*event.RecoveryReport, []epoch.Link, error) {
 	at, rest, err := cutEpoch(b)
 	switch {
 	case err != nil:
@@ -89,8 +89,8 @@ func cutEpoch(b []byte) (number uint64, rest []byte, err error) {
 }
 
 // decodeReport decodes and verifies a peer's report for the current epoch.
-func (c *Coordinator) decodeReport(peer int, b []byte) (*event.Stand, error) {
-	s, rest, err := event.DecodeStand(b)
+func (c *Coordinator) decodeReport(peer int, b []byte) (*event.RecoveryReport, error) {
+	s, rest, err := event.DecodeRecoveryReport(b)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (c *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]by
 			return nil, err
 		}
 		c.mu.Lock()
-		if c.rules.Hear(s, c.cfg.Now()); c.rules.Link(&c.report) != nil {
+		if c.rules.Record(s, c.cfg.Now()); c.rules.Link(&c.report) != nil {
 			c.Wake()
 		}
 		c.mu.Unlock()

@@ -97,14 +97,14 @@ type Coordinator struct {
 	founded         atomic.Bool // the driver is to found the cluster without the missing members
 
 	mu           sync.Mutex
-	rules        *epoch.Assembly // guarded by mu
-	notes        epoch.Notes     // the epoch notes that are on the disk; guarded by mu
-	left         bool            // the node has followed a link to the next epoch, and sends no more reports; guarded by mu
-	ended        bool            // the node may vote for a change of members, so it must not seal a state; guarded by mu
-	report       event.Stand     // this node's signed report; guarded by mu
-	acknowledged []event.Domain  // by slot: the Next field of this node's last report that the peer has answered; guarded by mu
-	lastLogged   string          // the reason that was last logged; guarded by mu
-	behindSince  int64           // since when a peer has been ahead without any event arriving; 0: none is; guarded by mu
+	rules        *epoch.Recovery      // guarded by mu
+	notes        epoch.Notes          // the epoch notes that are on the disk; guarded by mu
+	left         bool                 // the node has followed a link to the next epoch, and sends no more reports; guarded by mu
+	ended        bool                 // the node may vote for a change of members, so it must not seal a state; guarded by mu
+	report       event.RecoveryReport // this node's signed report; guarded by mu
+	acknowledged []event.Domain       // by slot: the Next field of this node's last report that the peer has answered; guarded by mu
+	lastLogged   string               // the reason that was last logged; guarded by mu
+	behindSince  int64                // since when a peer has been ahead without any event arriving; 0: none is; guarded by mu
 }
 
 // New returns a Coordinator. Run starts it.
@@ -152,7 +152,7 @@ func (c *Coordinator) Wake() { c.news.Raise() }
 
 // updateReport updates this node's recovery report and returns it, signed. concerned is true if any member needs recovery. Whatever
 // the report commits the node to is written to disk first.
-func (c *Coordinator) updateReport(ctx context.Context) (s event.Stand, concerned bool, err error) {
+func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport, concerned bool, err error) {
 	me := c.self(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -163,8 +163,8 @@ func (c *Coordinator) updateReport(ctx context.Context) (s event.Stand, concerne
 	if c.ended {
 		me.State = [sha256.Size]byte{}
 	}
-	s = c.rules.Stand(me, now)
-	if c.sealing.Swap(c.rules.Settled()) != c.rules.Settled() {
+	s = c.rules.Report(me, now)
+	if c.sealing.Swap(c.rules.Sealing()) != c.rules.Sealing() {
 		c.cfg.Node.Wake()
 	}
 	if err := c.storeFlags(s.Forgotten && !me.Founding, c.notes.Sealed || s.Sealed()); err != nil {
@@ -320,7 +320,7 @@ const eventPatience = int64(3 * time.Second)
 // checkNeedsCheckpoint finds out whether this node, which has no data, can reach a peer's state only by fetching a checkpoint. That
 // is the case if the others were restored from another cluster's backup: they begin with a state but without any event. The caller
 // holds mu.
-func (c *Coordinator) checkNeedsCheckpoint(peer *event.Stand, now int64) {
+func (c *Coordinator) checkNeedsCheckpoint(peer *event.RecoveryReport, now int64) {
 	p := c.cfg.Node.DriverStatus()
 	switch {
 	case peer.Round == 0 || p == nil || p.Pending > 1 || p.Waiting+p.Missing > 0:
@@ -336,7 +336,7 @@ func (c *Coordinator) checkNeedsCheckpoint(peer *event.Stand, now int64) {
 func (c *Coordinator) Connected(peer int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.rules.Came(peer, c.cfg.Now())
+	c.rules.Connected(peer, c.cfg.Now())
 	c.mayFound.Store(false)
 	c.Wake()
 }
@@ -345,5 +345,5 @@ func (c *Coordinator) Connected(peer int) {
 func (c *Coordinator) Disconnected(peer int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.rules.Left(peer)
+	c.rules.Disconnected(peer)
 }

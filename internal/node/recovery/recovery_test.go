@@ -63,13 +63,13 @@ func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
 	me := epoch.Self{Forgotten: true, Round: 7, State: [32]byte{1}}
 	for now := int64(1); now < 3e9; now += 1e9 { // all tell how they stand until this one has sealed, and then that they have, too
 		for i := 1; i < len(keys); i++ {
-			s := event.Stand{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.report.Next}
+			s := event.RecoveryReport{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.report.Next}
 			if err := s.Sign(keys[i], a.cfg.Domain); err != nil {
 				t.Fatal(err)
 			}
-			a.rules.Hear(&s, now)
+			a.rules.Record(&s, now)
 		}
-		a.report = a.rules.Stand(me, now)
+		a.report = a.rules.Report(me, now)
 		if err := a.report.Sign(keys[0], a.cfg.Domain); err != nil {
 			t.Fatal(err)
 		}

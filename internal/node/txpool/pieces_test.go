@@ -51,7 +51,7 @@ func TestPiecesReachTheMachine(t *testing.T) {
 	const now, clients, messages = 1e18, 4, 100
 	source := rand.NewChaCha8([32]byte{})
 	random, p, m := rand.New(source), testPool(64<<20), replica.New(1, replica.DefaultLimits)
-	m.Trust(func(*event.Word) bool { return true })
+	m.Trust(func(*event.LevelPromise) bool { return true })
 	var sent [clients + 1][][]byte
 	answered := 0
 	step := func() {
@@ -82,7 +82,7 @@ func TestPiecesReachTheMachine(t *testing.T) {
 		}
 	}
 	const level = level.Queues
-	p.TrySubmit(fair.Key{}, &replica.Rise{Level: level, Words: []event.Word{{Level: level, Time: now}}}, replica.Token{})
+	p.TrySubmit(fair.Key{}, &replica.Rise{Level: level, Promises: []event.LevelPromise{{Level: level, Time: now}}}, replica.Token{})
 	for i := range uint64(clients) {
 		p.TrySubmit(fair.Key{}, &replica.Connect{Connection: i + 1, ClientID: fmt.Sprint(i)}, replica.Token{})
 	}

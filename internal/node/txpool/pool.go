@@ -36,7 +36,7 @@ type Pool struct {
 	splits      atomic.Bool // long publishes are cut into pieces
 	stopped     atomic.Bool
 	start       time.Time // transaction.since and transaction.flown count from here
-	latency     histogram.Meter
+	latency     histogram.Recorder
 	filled      []Follower // the Followers of the last Fill; only the goroutine that calls Fill uses it
 
 	mu        sync.Mutex

@@ -23,7 +23,7 @@ type ring struct {
 
 func newRing() *ring {
 	r := &ring{engine: consensus.New(consensus.Config{Members: 4})}
-	r.Recorder = NewRecorder(0, func() { go r.Turn(r.engine, nil, nil) })
+	r.Recorder = NewRecorder(0, func() { go r.Record(r.engine, nil, nil) })
 	return r
 }
 
@@ -44,7 +44,7 @@ func (r *ring) grow(t testing.TB, events int) {
 		r.tips[e.Creator], r.made = e, r.made+1
 		rounds, start := r.engine.Insert(e), time.Now()
 		r.Seen(e)
-		r.Turn(r.engine, []*event.Event{e}, rounds)
+		r.Record(r.engine, []*event.Event{e}, rounds)
 		for _, round := range rounds {
 			for _, o := range round.Events {
 				r.index++

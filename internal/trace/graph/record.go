@@ -50,7 +50,7 @@ func NewRecorder(self int, wake func()) *Recorder { return &Recorder{self: self,
 
 // SetMembers starts the graph of a new member list. The argument members has the member number of each slot. Sequence numbers
 // restart with a new list, so the recorded events are dropped.
-func (r *Recorder) Seat(self int, members []int) {
+func (r *Recorder) SetMembers(self int, members []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.self, r.numbers, r.inserted, r.open = self, members, container.FIFO[*Vertex]{}, nil
@@ -82,7 +82,7 @@ func (r *Recorder) Seen(events ...*event.Event) {
 
 // Record records the events that the engine has inserted and the rounds that it has decided. It must be called after the
 // events were written to the log and before own events are sent.
-func (r *Recorder) Turn(engine *consensus.Engine, inserted []*event.Event, decided []consensus.Round) {
+func (r *Recorder) Record(engine *consensus.Engine, inserted []*event.Event, decided []consensus.Round) {
 	r.ifOn(func(now time.Time) {
 		if r.pending == 0 {
 			r.begin(engine)

@@ -34,7 +34,7 @@ const (
 // its last content stays in force.
 type Files struct {
 	version Version
-	files   []*files.Content
+	files   []*files.ConfigFile
 	logins  atomic.Pointer[logins]
 	rights  atomic.Pointer[acl] // nil: there is no ACL file, and everybody may do everything
 }
@@ -42,7 +42,7 @@ type Files struct {
 // Open reads the files. The ACL file may be "".
 func Open(passwordFile, aclFile string, v Version, log *zap.Logger) (*Files, error) {
 	f := &Files{version: v}
-	f.files = append(f.files, files.NewUsersContent(passwordFile, log, func(data []byte) error {
+	f.files = append(f.files, files.NewUsersFile(passwordFile, log, func(data []byte) error {
 		l, problems := parsePasswords(passwordFile, data)
 		for _, p := range problems {
 			log.Warn("invalid line in password file", zap.Error(p))
@@ -51,7 +51,7 @@ func Open(passwordFile, aclFile string, v Version, log *zap.Logger) (*Files, err
 		return nil
 	}))
 	if aclFile != "" {
-		f.files = append(f.files, files.NewUsersContent(aclFile, log, func(data []byte) error {
+		f.files = append(f.files, files.NewUsersFile(aclFile, log, func(data []byte) error {
 			a, err := parseACL(aclFile, data)
 			if err != nil {
 				return err

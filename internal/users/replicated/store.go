@@ -63,7 +63,7 @@ type user struct {
 
 // record is one version of a user. It is decoded on first use, since a cluster may have very many users who never connect here.
 type record struct {
-	entry   *replica.Entry
+	entry   *replica.KeyValue
 	once    sync.Once
 	account *account // nil: the entry is not understood
 }
@@ -80,7 +80,7 @@ func New(config Config) *Store {
 
 // Changed is called for each entry whose key begins with Space, at the start and whenever it changes. It reports whether an open login is
 // affected.
-func (s *Store) Changed(e *replica.Entry) bool {
+func (s *Store) Changed(e *replica.KeyValue) bool {
 	name := strings.TrimPrefix(e.Key, Space)
 	u, before := s.set(name, e)
 	if name == users.Everyone {
@@ -100,7 +100,7 @@ func onlyRenewed(before, now *account) bool {
 }
 
 // set puts an entry in force, and returns the user and the previous record.
-func (s *Store) set(name string, e *replica.Entry) (u *user, before *record) {
+func (s *Store) set(name string, e *replica.KeyValue) (u *user, before *record) {
 	var r *record
 	if len(e.Value) > 0 {
 		r = &record{entry: e}

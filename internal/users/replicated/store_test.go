@@ -22,14 +22,14 @@ type cluster struct {
 	nodes []*replicated.Store
 
 	mu      sync.Mutex
-	index   uint64                    // guarded by mu
-	entries map[string]*replica.Entry // guarded by mu
-	made    int                       // changes; guarded by mu
-	told    int                       // changes that were about somebody who is logged in; guarded by mu
+	index   uint64                       // guarded by mu
+	entries map[string]*replica.KeyValue // guarded by mu
+	made    int                          // changes; guarded by mu
+	told    int                          // changes that were about somebody who is logged in; guarded by mu
 }
 
 func newCluster(t *testing.T, open bool) *cluster {
-	c := &cluster{t: t, entries: map[string]*replica.Entry{}}
+	c := &cluster{t: t, entries: map[string]*replica.KeyValue{}}
 	for range 2 {
 		c.nodes = append(c.nodes, replicated.New(replicated.Config{Passwords: checker{}, Put: c.put, Open: func() bool { return open }, Log: zap.NewNop()}))
 	}
@@ -47,7 +47,7 @@ func (c *cluster) put(_ context.Context, p *replica.Put) (replica.Outcome, error
 	case old != nil && p.If != old.Index && p.If != replica.Always:
 		return replica.Stale, nil
 	}
-	e := &replica.Entry{Key: p.Key, Value: p.Value, Index: c.index}
+	e := &replica.KeyValue{Key: p.Key, Value: p.Value, Index: c.index}
 	if c.entries[p.Key] = e; len(e.Value) == 0 {
 		delete(c.entries, p.Key)
 	}

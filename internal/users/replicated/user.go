@@ -59,7 +59,7 @@ func newAccount(u *User) (*account, error) {
 	return a, err
 }
 
-func readAccount(e *replica.Entry) (*account, error) {
+func readAccount(e *replica.KeyValue) (*account, error) {
 	var u User
 	d := json.NewDecoder(bytes.NewReader(e.Value))
 	d.DisallowUnknownFields()

@@ -33,7 +33,7 @@ func TestTheClusterIsAskedFirst(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster.Changed(&replica.Entry{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + string(hash) + `"}`), Index: 1})
+	cluster.Changed(&replica.KeyValue{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + string(hash) + `"}`), Index: 1})
 	source := func(kind string, s Source) *managed {
 		return &managed{kind: kind, source: s, timeout: time.Minute, requests: fair.NewSemaphore(2, 1), cache: newCache(0), log: zap.NewNop()}
 	}
@@ -74,7 +74,7 @@ func TestATableOfTheClusterAddsNoLimitToLogins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := replicated.New(replicated.Config{Passwords: waitingPasswords{}, Log: zap.NewNop()})
 		_, hash := users.NewSecret()
-		cluster.Changed(&replica.Entry{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
+		cluster.Changed(&replica.KeyValue{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
 		m, err := (&table{data: []byte("[[source]]\ntype = 'cluster'"), log: zap.NewNop()}).build()
 		if err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func TestTheClusterSharesItsTimeWithNoSourceBehindIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := replicated.New(replicated.Config{Passwords: waitingPasswords{}, Log: zap.NewNop()})
 		_, hash := users.NewSecret()
-		cluster.Changed(&replica.Entry{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
+		cluster.Changed(&replica.KeyValue{Key: replicated.Space + "alice", Value: []byte(`{"hash": "` + hash + `"}`), Index: 1})
 		s := mustLoad(t, "[[source]]\ntype = 'cluster'\n[[source]]\ntype = 'http'\nurl = 'http://127.0.0.1:1'\n")
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()

@@ -16,7 +16,7 @@ import (
 func Load(file string, log *zap.Logger) (*Sources, error) {
 	s := &Sources{log: logging.Limit(log), watcher: files.NewWatcher()}
 	s.list.Store(&[]*managed{})
-	s.file = files.NewContent(file, log, s.read)
+	s.file = files.NewConfigFile(file, log, s.read)
 	if _, err := s.file.Read(); err != nil {
 		return nil, err
 	}

@@ -103,10 +103,10 @@ type Sources struct {
 
 	log           *zap.Logger // rate-limited
 	watcher       *files.Watcher
-	file          *files.Content // after Load, only Run uses this field and the following
-	replaced      []*managed     // removed by a reload, but perhaps still in use by earlier logins
-	settings      map[string]any // the file's other settings when the node was started
-	loggedChanges []string       // those of them that were last logged as changed
+	file          *files.ConfigFile // after Load, only Run uses this field and the following
+	replaced      []*managed        // removed by a reload, but perhaps still in use by earlier logins
+	settings      map[string]any    // the file's other settings when the node was started
+	loggedChanges []string          // those of them that were last logged as changed
 }
 
 func (s *Sources) all() []*managed {

@@ -51,21 +51,21 @@ type Moment struct {
 
 // Config configures a Clock. The zero value uses the system's clock and stores nothing.
 type Config struct {
-	Dir    string        // directory of the clock file, which survives a restart; "": no file
-	Logger *zap.Logger   // nil: silent
-	Steady func() int64  // monotonic clock in ns, with any origin; nil: Go's monotonic clock
-	Look   func() Moment // reads the machine's clocks; nil: the real ones, or Steady as the system's clock if that is set
+	Dir         string        // directory of the clock file, which survives a restart; "": no file
+	Logger      *zap.Logger   // nil: silent
+	Steady      func() int64  // monotonic clock in ns, with any origin; nil: Go's monotonic clock
+	ReadMachine func() Moment // reads the machine's clocks; nil: the real ones, or Steady as the system's clock if that is set
 }
 
 func (c *Config) defaults() {
 	c.Logger = cmp.Or(c.Logger, zap.NewNop())
 	switch {
-	case c.Look != nil:
+	case c.ReadMachine != nil:
 	case c.Steady != nil:
 		steady := c.Steady
-		c.Look = func() Moment { return Moment{Wall: steady()} }
+		c.ReadMachine = func() Moment { return Moment{Wall: steady()} }
 	default:
-		c.Look = readMachine
+		c.ReadMachine = readMachine
 	}
 	if c.Steady == nil {
 		start := time.Now()
@@ -90,7 +90,7 @@ type Clock struct {
 // New returns a clock that starts at the system's time, or at the time derived from the clock file if the two differ much.
 func New(cfg Config) *Clock {
 	cfg.defaults()
-	now := cfg.Look()
+	now := cfg.ReadMachine()
 	start := now.Wall
 	if due, ok := cfg.timeFromFile(now); ok && far(now.Wall-due) {
 		start = due
@@ -121,7 +121,7 @@ func (c *Clock) Ahead() int64 { return c.ahead.Load() }
 func (c *Clock) Time() int64 { return c.Now() + c.Ahead() }
 
 // Wall returns what the system's clock shows.
-func (c *Clock) Wall() int64 { return c.cfg.Look().Wall }
+func (c *Clock) Wall() int64 { return c.cfg.ReadMachine().Wall }
 
 // System converts a time of this clock to the system's clock.
 func (c *Clock) System(at int64) int64 {
@@ -147,7 +147,7 @@ func (c *Clock) Agreed(on int64) (moved bool) {
 
 // jumpTo moves Time forward.
 func (c *Clock) jumpTo(to int64) {
-	now := c.cfg.Look()
+	now := c.cfg.ReadMachine()
 	c.mu.Lock()
 	by := max(0, to-c.Time()) // Run may have moved it meanwhile
 	c.ahead.Add(by)
@@ -185,7 +185,7 @@ func (c *Clock) Run(ctx context.Context, moved func()) error {
 
 // check compares the clock with the machine's clocks. It reports whether Time jumped forward because the machine was suspended.
 func (c *Clock) check() (moved bool) {
-	now := c.cfg.Look()
+	now := c.cfg.ReadMachine()
 	if off := c.systemOffset(now); far(off - c.offset) {
 		c.cfg.Logger.Warn("system clock was changed; this node keeps its own time",
 			rounded("by", off-c.offset), zap.String("until", c.changeAppliesWhen(now)))

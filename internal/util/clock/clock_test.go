@@ -42,7 +42,7 @@ func (m *machine) run() *Clock {
 	core, logs := observer.New(zap.DebugLevel)
 	m.logs = logs
 	return New(Config{
-		Dir: m.dir, Logger: zap.New(core), Look: m.look, Steady: func() int64 { return int64(m.passed - m.suspended) },
+		Dir: m.dir, Logger: zap.New(core), ReadMachine: m.look, Steady: func() int64 { return int64(m.passed - m.suspended) },
 	})
 }
 

@@ -44,16 +44,18 @@ func ReadBlock(r *bufio.Reader, limit int) ([]byte, error) {
 }
 
 // BlockWriter writes blocks through a buffer. After an error, every call returns that error.
-type Writer struct {
+type BlockWriter struct {
 	to  *bufio.Writer
 	err error
 }
 
 // NewBlockWriter returns a BlockWriter with a buffer of 64 KiB.
-func NewWriter(to io.Writer) *Writer { return &Writer{to: bufio.NewWriterSize(to, 64<<10)} }
+func NewBlockWriter(to io.Writer) *BlockWriter {
+	return &BlockWriter{to: bufio.NewWriterSize(to, 64<<10)}
+}
 
 // Number writes a number as an unsigned varint.
-func (w *Writer) Number(v uint64) error {
+func (w *BlockWriter) Number(v uint64) error {
 	if w.err == nil {
 		_, w.err = w.to.Write(binary.AppendUvarint(w.to.AvailableBuffer(), v))
 	}
@@ -61,7 +63,7 @@ func (w *Writer) Number(v uint64) error {
 }
 
 // Block writes a block.
-func (w *Writer) Block(b []byte) error {
+func (w *BlockWriter) Block(b []byte) error {
 	if w.Number(uint64(len(b))) == nil {
 		_, w.err = w.to.Write(b)
 	}
@@ -69,19 +71,19 @@ func (w *Writer) Block(b []byte) error {
 }
 
 // Record writes a key and a value as two blocks.
-func (w *Writer) Record(key, value []byte) error {
+func (w *BlockWriter) Record(key, value []byte) error {
 	_ = w.Block(key) // the next call returns the error
 	return w.Block(value)
 }
 
 // End writes an empty block, which marks the end of a list, and flushes the buffer.
-func (w *Writer) End() error {
+func (w *BlockWriter) End() error {
 	_ = w.Number(0) // Flush returns the error
 	return w.Flush()
 }
 
 // Flush flushes the buffer. If the destination is a bufio.Writer of 64 KiB or more, that Writer is the buffer, so it is flushed too.
-func (w *Writer) Flush() error {
+func (w *BlockWriter) Flush() error {
 	if w.err == nil {
 		w.err = w.to.Flush()
 	}
@@ -89,4 +91,4 @@ func (w *Writer) Flush() error {
 }
 
 // Err returns the first write error, or nil.
-func (w *Writer) Err() error { return w.err }
+func (w *BlockWriter) Err() error { return w.err }

@@ -21,7 +21,7 @@ func TestAFileThatWasReplacedOutsideIsToldOnce(t *testing.T) {
 	f := Watch(fmt.Sprintf("/proc/self/fd/%d", open.Fd()))
 	f.Log = zap.New(core)
 	for range 2 {
-		if _, err := f.Look(); err != nil || logs.Len() != 0 {
+		if _, err := f.Poll(); err != nil || logs.Len() != 0 {
 			t.Errorf("before: %v, %v", logs.All(), err)
 		}
 	}
@@ -29,7 +29,7 @@ func TestAFileThatWasReplacedOutsideIsToldOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := f.Look(); err != nil || logs.Len() != 1 {
+		if _, err := f.Poll(); err != nil || logs.Len() != 1 {
 			t.Errorf("after: %v, %v", logs.All(), err)
 		}
 	}

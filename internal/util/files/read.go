@@ -13,20 +13,20 @@ import (
 
 // SizeLimit is the largest size of a kind of file. Files are limited because parsing takes several times their size in memory, and
 // because a device or a pipe may never end.
-type Limit struct {
+type SizeLimit struct {
 	bytes  int64
 	remedy string
 }
 
 var (
 	// SettingsLimit applies to settings, address books, keys, certificates, tokens, bridges and secrets.
-	Settings = Limit{16 << 20, "check that it is the right file"}
+	SettingsLimit = SizeLimit{16 << 20, "check that it is the right file"}
 	// UsersLimit applies to files with users or their permissions. It has room for about 900,000 users.
-	Users = Limit{128 << 20, "check that it is the right file, or keep users in a database"}
+	UsersLimit = SizeLimit{128 << 20, "check that it is the right file, or keep users in a database"}
 )
 
 // Check returns an error if a file of that size is too large.
-func (l Limit) Check(path string, size int64) error {
+func (l SizeLimit) Check(path string, size int64) error {
 	if size > l.bytes {
 		return fmt.Errorf("%s: the file is larger than %d MiB; %s", path, l.bytes>>20, l.remedy)
 	}
@@ -34,7 +34,7 @@ func (l Limit) Check(path string, size int64) error {
 }
 
 // ReadBytes returns a file's content without checking its encoding.
-func (l Limit) ReadBytes(path string) ([]byte, error) {
+func (l SizeLimit) ReadBytes(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (l Limit) ReadBytes(path string) ([]byte, error) {
 }
 
 // ReadAll reads a stream to its end. The name is used only in errors.
-func (l Limit) ReadAll(name string, r io.Reader) ([]byte, error) {
+func (l SizeLimit) ReadAll(name string, r io.Reader) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, l.bytes+1))
 	if err == nil {
 		err = l.Check(name, int64(len(data)))
@@ -70,10 +70,10 @@ var errUTF16 = errors.New("the file is in UTF-16; save it as UTF-8")
 var errBinary = errors.New("the file is not text; keys and certificates must be in PEM form")
 
 // ReadText reads a UTF-8 text file within SettingsLimit.
-func ReadText(path string) ([]byte, error) { return Settings.Read(path) }
+func ReadText(path string) ([]byte, error) { return SettingsLimit.Read(path) }
 
 // Read returns a UTF-8 text file without its byte-order mark. Another encoding is an error that names the file.
-func (l Limit) Read(path string) ([]byte, error) {
+func (l SizeLimit) Read(path string) ([]byte, error) {
 	text, err := l.read(path)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func (l Limit) Read(path string) ([]byte, error) {
 }
 
 // read returns a file without its byte-order mark, and refuses UTF-16 and binary data.
-func (l Limit) read(path string) ([]byte, error) {
+func (l SizeLimit) read(path string) ([]byte, error) {
 	data, err := l.ReadBytes(path)
 	switch {
 	case err != nil:
@@ -111,7 +111,7 @@ func isUTF16(data []byte) bool {
 
 // ReadPEM reads a file of keys and certificates, whose comments may be in any encoding. An encrypted key is an error.
 func ReadPEM(path string) ([]byte, error) {
-	data, err := Settings.read(path)
+	data, err := SettingsLimit.read(path)
 	if err != nil {
 		return nil, err
 	}

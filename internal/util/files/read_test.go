@@ -11,7 +11,7 @@ import (
 )
 
 func TestLimit(t *testing.T) {
-	limit := Limit{1 << 20, "do this"}
+	limit := SizeLimit{1 << 20, "do this"}
 	for _, size := range []int{1 << 20, 1<<20 + 1} {
 		data := bytes.Repeat([]byte{'#'}, size)
 		paths := []string{filepath.Join(t.TempDir(), "file")}

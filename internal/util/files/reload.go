@@ -11,12 +11,12 @@ import (
 
 // ConfigFile is a configuration file that is reloaded when it changes. While the file is unreadable, is invalid or has become empty,
 // its last content stays in force.
-type Content struct {
+type ConfigFile struct {
 	*Watched
 	// AllowEmpty accepts a file that has become empty, once it has stayed empty for emptyPolls polls or when a reload is forced.
 	AllowEmpty bool
 
-	limit     Limit
+	limit     SizeLimit
 	apply     func(data []byte) error // parses the content and puts it in force
 	nonEmpty  bool                    // the file was not empty when it was last read
 	pollsLeft int                     // polls that must still find the file unchanged before it is accepted as empty; 0: not waiting
@@ -34,22 +34,22 @@ var errEmptied = errors.New("file is empty; add a comment to it if that is inten
 var errPipe = errors.New("file is a pipe, which is read only at the start; use a regular file")
 
 // NewConfigFile returns a ConfigFile that has not been read yet.
-func NewContent(path string, log *zap.Logger, apply func(data []byte) error) *Content {
-	c := &Content{Watched: Watch(path), limit: Settings, apply: apply}
+func NewConfigFile(path string, log *zap.Logger, apply func(data []byte) error) *ConfigFile {
+	c := &ConfigFile{Watched: Watch(path), limit: SettingsLimit, apply: apply}
 	c.Log = log
 	return c
 }
 
 // NewUsersFile returns a ConfigFile with the higher size limit for files of users or permissions.
-func NewUsersContent(path string, log *zap.Logger, apply func(data []byte) error) *Content {
-	c := NewContent(path, log, apply)
-	c.limit = Users
+func NewUsersFile(path string, log *zap.Logger, apply func(data []byte) error) *ConfigFile {
+	c := NewConfigFile(path, log, apply)
+	c.limit = UsersLimit
 	return c
 }
 
 // Read reads the file for the first time, and reports whether it exists.
-func (c *Content) Read() (exists bool, err error) {
-	_, err = c.Look()
+func (c *ConfigFile) Read() (exists bool, err error) {
+	_, err = c.Poll()
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -58,8 +58,8 @@ func (c *Content) Read() (exists bool, err error) {
 
 // Refresh reads the file if it has changed, or if force is set, and reports whether its content was put in force. It logs problems. A
 // missing or unreadable file is logged once, and a file that never existed is not logged.
-func (c *Content) Refresh(force bool) bool {
-	changed, err := c.Look()
+func (c *ConfigFile) Refresh(force bool) bool {
+	changed, err := c.Poll()
 	gone := errors.Is(err, fs.ErrNotExist)
 	if c.pollsLeft > 0 && !changed {
 		c.pollsLeft--
@@ -88,7 +88,7 @@ func (c *Content) Refresh(force bool) bool {
 }
 
 // load reads and applies the file. The argument err is the error of the preceding Poll.
-func (c *Content) load(err error, mayBeEmpty bool) error {
+func (c *ConfigFile) load(err error, mayBeEmpty bool) error {
 	var data []byte
 	if err == nil {
 		data, err = c.limit.Read(c.Path())

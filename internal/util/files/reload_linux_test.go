@@ -23,7 +23,7 @@ func TestOldContentStaysIfTheFileCannotBeReadWhole(t *testing.T) {
 	} {
 		path, inForce := filepath.Join(t.TempDir(), "file"), ""
 		core, logged := observer.New(zap.ErrorLevel)
-		content := NewContent(path, zap.New(core), func(data []byte) error { inForce = string(data); return nil })
+		content := NewConfigFile(path, zap.New(core), func(data []byte) error { inForce = string(data); return nil })
 		write(t, path, "old")
 		if _, err := content.Read(); err != nil {
 			t.Fatal(err)

@@ -32,7 +32,7 @@ func (f *Watched) Path() string { return f.path }
 // Poll reports whether the file's identity, size or modification time has changed since the last Poll. The first Poll of an existing
 // file reports a change. An error, such as fs.ErrNotExist, means that the file cannot be read. That counts as a change if the last
 // Poll found the file.
-func (f *Watched) Look() (changed bool, err error) {
+func (f *Watched) Poll() (changed bool, err error) {
 	before := f.seen
 	now, err := os.Stat(f.path)
 	if err != nil {

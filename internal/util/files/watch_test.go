@@ -26,10 +26,10 @@ func TestLook(t *testing.T) {
 	when := time.Unix(1, 0)
 	look := func(after string, changed bool, want error) {
 		t.Helper()
-		if got, err := f.Look(); got != changed || !errors.Is(err, want) {
+		if got, err := f.Poll(); got != changed || !errors.Is(err, want) {
 			t.Errorf("%s: changed %v, %v", after, got, err)
 		}
-		if got, err := f.Look(); got || !errors.Is(err, want) {
+		if got, err := f.Poll(); got || !errors.Is(err, want) {
 			t.Errorf("%s, looked at again: changed %v, %v", after, got, err)
 		}
 	}

@@ -82,13 +82,13 @@ func (h Histogram) Cumulative() map[float64]uint64 {
 }
 
 // Recorder collects durations for a Histogram. The zero value is ready, and it is safe for concurrent use.
-type Meter struct {
+type Recorder struct {
 	counts [buckets + 1]atomic.Uint64
 	micros atomic.Uint64 // sum of the durations in µs; in ns it could overflow within days
 }
 
 // Read returns what was counted so far.
-func (m *Meter) Read() Histogram {
+func (m *Recorder) Read() Histogram {
 	h := Histogram{Seconds: float64(m.micros.Load()) / 1e6}
 	for i := range m.counts {
 		h.Counts[i] = m.counts[i].Load()
@@ -97,12 +97,12 @@ func (m *Meter) Read() Histogram {
 }
 
 // Batch returns an empty batch. The caller must flush it.
-func (m *Meter) Batch() Batch { return Batch{recorder: m} }
+func (m *Recorder) Batch() Batch { return Batch{recorder: m} }
 
 // Batch counts durations on one goroutine. Messages that are handled together have waited about equally long, so they mostly fall into the
 // same bucket, and need neither a search nor an atomic operation.
 type Batch struct {
-	recorder *Meter
+	recorder *Recorder
 	bucket   int
 	count    uint64
 	sum      time.Duration

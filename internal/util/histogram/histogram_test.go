@@ -8,7 +8,7 @@ import (
 const ms = time.Millisecond
 
 func of(durations ...time.Duration) Histogram {
-	var m Meter
+	var m Recorder
 	b := m.Batch()
 	for _, d := range durations {
 		b.Observe(d)

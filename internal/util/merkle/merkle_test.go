@@ -82,7 +82,7 @@ func checkLeaf(t *testing.T, all []Hash, before, tree *Edge) {
 		return Leaves(all)(n)
 	}, position, tree.Size)
 	expect := func(valid bool, what string, at uint64, path []Hash) {
-		if root, ok := Climb(all[position], at, tree.Size, path); err != nil || valid != (ok && root == tree.Root()) {
+		if root, ok := RootFromPath(all[position], at, tree.Size, path); err != nil || valid != (ok && root == tree.Root()) {
 			t.Fatalf("leaf %d of %d with %s: valid %t, %v", position, tree.Size, what, !valid, err)
 		}
 	}

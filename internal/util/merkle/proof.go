@@ -79,7 +79,7 @@ func Prove(src Source, position, size uint64) (path []Hash, err error) {
 
 // RootFromPath computes the root from a leaf and its audit path. It fails if the position is not in the tree, or the path has the
 // wrong length.
-func Climb(leaf Hash, position, size uint64, path []Hash) (root Hash, ok bool) {
+func RootFromPath(leaf Hash, position, size uint64, path []Hash) (root Hash, ok bool) {
 	beside := siblings(position, size)
 	if position >= size || len(path) != len(beside) {
 		return root, false

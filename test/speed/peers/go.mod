@@ -1,4 +1,4 @@
-// The brokers that make bench-peers measures beside FoxMQ. They have their own module, so that FoxMQ does not depend on them.
+// The brokers that make bench OF=peers measures beside FoxMQ. They have their own module, so that FoxMQ does not depend on them.
 module github.com/foxmq/foxmq/test/speed/peers
 
 go 1.26.0
