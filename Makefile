@@ -23,11 +23,12 @@ build: ## the daemon, into bin/
 dev: build ## a four-node cluster on loopback, until Ctrl-C
 	bin/foxmq dev
 
-# Of test/ these run here; the others start clusters of processes, or need programs besides Go.
-QUICK := ./test/conformance ./test/e2e ./test/docs ./test/layers ./test/level1 ./test/stored ./test/embed
+# Of test/ these run here, and one real cluster; the others start clusters of processes, or need programs besides Go.
+QUICK := ./test/conformance ./test/embed ./test/docs ./test/layers ./test/level1
 
 test: ## the quick tests, which need only Go: under 3 minutes on 2 cores
-	$(GO) test -short -vet=off -p 3 $(QUICK) . ./cmd/... ./foxmqtest ./internal/...
+	$(GO) test -short -vet=off -p 4 $(QUICK) ./internal/node ./internal/broker ./internal/gossip . ./cmd/... ./foxmqtest ./internal/...
+	$(GO) test -short -vet=off ./test/e2e -run '^TestFourNodesRecordOneOrder$$'
 	@echo 'Left to `make test-system`: most seeds, faults, upgrades, bridges, pages, and all that needs other programs.'
 
 # With the build tag, these also test that planted bugs in consensus are found.
@@ -69,7 +70,7 @@ abuse: ## what a good client feels of attacks and large messages, and the memory
 ##@ Deeper tests
 
 test-race: ## the concurrent packages under the race detector
-	$(GO) test -race -short -timeout 15m ./internal/node/... ./internal/broker/... ./internal/gossip/... ./internal/listener/quic ./internal/users
+	$(GO) test -race -timeout 45m ./internal/node/... ./internal/broker/... ./internal/gossip/... ./internal/listener/quic ./internal/users
 
 test-long: build ## soaks, 100 kills of one node and 50 of all, many more seeds and graphs, a minute of every fuzzer
 	FOXMQ_LONG=1 $(GO) test -timeout 4h -tags mutations ./...

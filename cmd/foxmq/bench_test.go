@@ -17,6 +17,9 @@ func runBench(t *testing.T, args ...string) (code int, stdout, stderr string) {
 }
 
 func TestBenchMeasuresOurNodes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	code, stdout, stderr := runBench(t, "--target", "one,four", "--workload", "pairs",
 		"--rounds", "1", "--warmup", "50ms", "--duration", "200ms", "--idle", "1ms", "--markdown")
 	if code != exitOK {

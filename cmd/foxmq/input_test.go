@@ -18,6 +18,9 @@ func (endless) Read(b []byte) (int, error) {
 }
 
 func TestEndlessInputIsRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	for want, args := range map[string][]string{
 		"read password: the line is longer than 65,535 bytes": {"user", "generate", "alice"},
 		"standard input is larger than 256 MiB":               {"pub", "-p", "1", "-t", "a", "-s"},

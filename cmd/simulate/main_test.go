@@ -80,6 +80,9 @@ func TestMistakes(t *testing.T) {
 
 // TestWatch follows a run and draws it.
 func TestWatch(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	svg := filepath.Join(t.TempDir(), "run.svg")
 	out, err := simulate(t, "-seed", "3", "-watch", "-svg", svg, "-rounds", "2..4")
 	if err != nil {

@@ -17,6 +17,9 @@ func (d *deadlined) SetWriteDeadline(t time.Time) error { d.until = t; return ni
 
 // TestBackupMustBeRead: a client that reads too slowly, or not at all, is cut off.
 func TestBackupMustBeRead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	to := &deadlined{ResponseRecorder: httptest.NewRecorder()}
 	s := &stream{to: to, control: http.NewResponseController(to)}
 	for mib := range time.Duration(100) {

@@ -14,6 +14,9 @@ import (
 // TestReadersThatNeverReadAreBounded publishes much more than the queues of many readers take who do not read. They hold
 // no more memory than their bounds, who reads is served all the same, and in the end they are gone, with their memory.
 func TestReadersThatNeverReadAreBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	const readers, queue, payload, messages = 40, 64 << 10, 10_000, 2500
 	for qos := range byte(2) {
 		t.Run(fmt.Sprintf("QoS %d", qos), func(t *testing.T) {

@@ -20,6 +20,9 @@ func smallIncoming() broker.Config {
 
 // Eve's clients would hold three times the pool in each way.
 func TestAGreedyUserLeavesRoomForLongPackets(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	const clients = 3 * incomingPool / longestPacket
 	long := &mqtt.Publish{Topic: "eve", Payload: make([]byte, longestPacket-100)}
 	for name, way := range map[string]func(p *peer){

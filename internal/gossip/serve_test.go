@@ -208,6 +208,9 @@ func TestRequestThatNeverComesIsGivenUp(t *testing.T) {
 
 // A peer that keeps opening and resetting streams occupies at most two servers, and is not penalised.
 func TestResetRequestsDoNotPileUp(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	var now, most atomic.Int64
 	n, members := besieged(t, Config{Server: serverFunc(func(ctx context.Context, _ int, _ []byte, _ io.Writer) error {
 		for busy := now.Add(1); ; {

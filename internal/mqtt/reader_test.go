@@ -181,4 +181,3 @@ func TestConnectErrorVersion(t *testing.T) {
 		}
 	}
 }
-

@@ -68,6 +68,9 @@ func (d *durable) put(file []byte, install func(b *backup.File, s *store.Store) 
 // TestBackup: a backup has everything that any node acknowledged before it was requested. All members can continue from it, and so
 // can the members of another cluster.
 func TestBackup(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	d, book := founded(t, 4)
 	d.boot(0, 1, 2, 3)
 	d.load(0, 100, 0, 1, 2, 3)
@@ -178,6 +181,9 @@ func TestRestoredMembersServeOthers(t *testing.T) {
 
 // TestOneIsLeftOutOfARestore: a member that was not restored fetches the state that the others begin with.
 func TestOneIsLeftOutOfARestore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	alone, book := founded(t, 1)
 	alone.boot(0)
 	alone.load(0, 100, 0)

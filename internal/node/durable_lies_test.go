@@ -94,6 +94,9 @@ func (d *durable) forge(votes []byte) []byte {
 // TestLiarsAreRefused: a node that has lost its disk accepts nothing that is not certified, and asks one peer after another until
 // one is honest.
 func TestLiarsAreRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	d := newDurable(t, 4)
 	d.keep = -1
 	logs, entries := observer.New(zap.InfoLevel)
@@ -230,6 +233,9 @@ func (a *archive) Request(ctx context.Context, peer int, request []byte) (io.Rea
 // TestOldCheckpointsDoNotKeepANodeAway: a faulty member offers one old certified checkpoint after another to a node that has lost
 // its disk. The node asks another peer before it has fetched them all.
 func TestOldCheckpointsDoNotKeepANodeAway(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	d := newDurable(t, 4)
 	d.keep = -1
 	for i := range d.configs {
@@ -284,6 +290,9 @@ func (l *looked) View() (*store.View, error) { l.views.Add(1); return l.Disk.Vie
 // TestWaitingForACheckpointReadsNothing: a peer that asks for a checkpoint that never comes does not make this node keep reading its
 // disk.
 func TestWaitingForACheckpointReadsNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	d := newDurable(t, 4)
 	d.boot(0, 1, 2, 3)
 	d.load(0, 100, 0, 1, 2, 3)

@@ -59,6 +59,9 @@ func (d *durable) hurry(i int, factor float64) {
 // TestLogBehindACheckpoint: while a wiped node fetches a checkpoint, its peers order more than they normally keep in memory or in
 // their logs. The node still comes back, without a second checkpoint and without first becoming lost again.
 func TestLogBehindACheckpoint(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	d := newDurable(t, 4)
 	d.keep = -1
 	for i := range d.configs {

@@ -236,6 +236,9 @@ func TestOneRestartsAlone(t *testing.T) {
 // TestWipedNodeFetches: a node whose disk was lost fetches a checkpoint from the others, who do not hold the events from
 // the beginning any more, and takes part again.
 func TestWipedNodeFetches(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	d := newDurable(t, 4)
 	d.keep = -1
 	d.boot(0, 1, 2, 3)

@@ -69,6 +69,9 @@ func (d *durable) active(epoch uint64, members ...int) {
 // TestCopiesOfDifferentTimes: all nodes are started from copies that were made one after the other, under load. They go on from
 // the newest, in whatever order they start.
 func TestCopiesOfDifferentTimes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	for _, order := range [][]int{{0, 1, 2, 3}, {3, 2, 1, 0}} {
 		d := newDurable(t, 4)
 		d.boot(0, 1, 2, 3)

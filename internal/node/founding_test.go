@@ -87,6 +87,9 @@ func (d *durable) found(i int) {
 // TestFoundedByTheOperatorsWord: the operator's command is only accepted if enough members are connected, and the node is waiting to
 // found the cluster.
 func TestFoundedByTheOperatorsWord(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	d := newDurable(t, 4)
 	d.boot(0, 1)
 	d.awaitReason(0, "waiting for members 2, 3 to found the cluster; start every member, or see foxmq found --help")

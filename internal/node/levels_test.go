@@ -129,6 +129,9 @@ func TestWordLapses(t *testing.T) {
 }
 
 func TestMembersAreLeftOutByASupermajority(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	d := newDurable(t, 4)
 	for i := range d.configs {
 		d.configs[i].RiseAfter = time.Second

@@ -48,6 +48,9 @@ func TestAllLosePowerUnsynced(t *testing.T) {
 // they had synced. It gives up its extra events, and all end with one stream. At first it gets the events from the beginning; after
 // some power failures the others have dropped those, and it fetches a checkpoint.
 func TestOneKeepsMore(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	const last = 3
 	others := []int{0, 1, 2}
 	d := newDurable(t, 4)

@@ -49,6 +49,9 @@ func visit(ctx context.Context, s *foxmq.Server, user string) error {
 }
 
 func TestKnownUsersAskNoSourceAgain(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	const known = 1000
 	s, asked := register(t)
 	for _, logins := range []int{known, 10 * known} {

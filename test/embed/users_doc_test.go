@@ -258,6 +258,9 @@ func TestUsersFromMosquitto(t *testing.T) {
 
 // TestUsersFromRedis runs the example of docs/users.md.
 func TestUsersFromRedis(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	server, _ := databases.Redis(t)
 	server.Run(documented(t, "Redis", "redis")[0])
 	t.Setenv("USERS_PASSWORD", "secret")

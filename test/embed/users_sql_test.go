@@ -10,6 +10,9 @@ import (
 
 // TestUsersFromDatabases runs the examples of docs/users.md.
 func TestUsersFromDatabases(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	examples := documented(t, "PostgreSQL, MySQL and MariaDB", "toml")
 	t.Setenv("USERS_PASSWORD", "secret")
 	for i, test := range []struct {

@@ -1,5 +1,5 @@
 // Package speed measures real nodes and writes the tables of docs/performance.md: beside other brokers (make bench OF=peers),
-// beside the last release (make bench OF=versions, bench-release), and stage by stage (make bench OF=profile). It reports figures and does not fail on them.
+// beside the last release (OF=versions, OF=release), and stage by stage (OF=profile). It reports figures and does not fail on them.
 // Processor time and memory are measured on Linux only.
 package speed
 

@@ -48,6 +48,9 @@ func TestRulesAndKindsMatch(t *testing.T) {
 
 // TestEveryKindFiresItsAlert has promtool run the rules on the metrics of a node that is healthy at first, and then has a fault.
 func TestEveryKindFiresItsAlert(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is not installed")

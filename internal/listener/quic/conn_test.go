@@ -192,6 +192,9 @@ func TestWriteDeadline(t *testing.T) {
 
 // A client with a short idle timeout and no keep alive stays connected, because the server probes it.
 func TestASilentClientStays(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	t.Parallel()
 	d := serve(t, Config{})
 	client := d.dial(t, &quic.Config{MaxIdleTimeout: 4 * time.Second})

@@ -50,6 +50,9 @@ func TestClientsHaveTheRightsThatMosquittoGives(t *testing.T) {
 
 // TestMosquittoAnswersTheSame holds testdata/cases to a real Mosquitto with the same files.
 func TestMosquittoAnswersTheSame(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	all := questions(t)
 	startMosquitto(t).compare(all)
 	if *update {

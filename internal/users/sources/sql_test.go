@@ -29,6 +29,9 @@ INSERT INTO people VALUES (7, '$2b$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmW
 `
 
 func TestPostgreSQL(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	testSQL(t, databases.PostgreSQL(t), &sqlTest{
 		kind: "postgresql", capitals: "unknown", sleep: "pg_sleep(9)::text",
 		hangUp: "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'foxmq'",
@@ -36,6 +39,9 @@ func TestPostgreSQL(t *testing.T) {
 }
 
 func TestMariaDB(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
 	testSQL(t, databases.MariaDB(t), &sqlTest{kind: "mariadb", capitals: "in", sleep: "sleep(9)", hangUp: "KILL USER foxmq"})
 }
 
