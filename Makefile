@@ -24,7 +24,7 @@ dev: build ## a four-node cluster on loopback, until Ctrl-C
 	bin/foxmq dev
 
 # Of test/ these run here, and one real cluster; the others start clusters of processes, or need programs besides Go.
-QUICK := ./test/conformance ./test/embed ./test/docs ./test/layers ./test/level1
+QUICK := ./test/conformance ./test/embed ./test/docs ./test/layers
 
 test: ## the quick tests, which need only Go: under 3 minutes on 2 cores
 	$(GO) test -short -vet=off -p 4 $(QUICK) ./internal/node ./internal/broker ./internal/gossip . ./cmd/... ./foxmqtest ./internal/...

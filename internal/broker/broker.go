@@ -44,7 +44,7 @@ type Broker struct {
 
 	usersChanged pace.Signal // raised when followUsers has work
 
-	observers atomic.Int64 // the number of running observers that are not stuck in a hook
+	observers atomic.Int64 // goroutines that pass events to the observing hooks, except stuck ones
 	dispatcher
 
 	clients sync.WaitGroup // the reader goroutines

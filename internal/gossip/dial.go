@@ -18,7 +18,7 @@ import (
 
 // dial opens a connection to the peer whenever there is none, until the context ends.
 //
-// Both sides of a pair dial. The side with the lower rank waits less, so that the two seldom connect at the same time. If they do,
+// Both sides dial. This node waits longer if the peer sorts first (rank < 0), so that they seldom connect at the same time. If they do,
 // link.beats decides.
 func (p *peer) dial(ctx context.Context) {
 	b := pace.Backoff{Min: p.t.cfg.MinBackoff, Max: p.t.cfg.MaxBackoff, Jitter: 0.5}
@@ -69,7 +69,7 @@ func (how ending) adjust(b *pace.Backoff) {
 	}
 }
 
-// connect opens a connection, exchanges hellos and offers the link.
+// connect opens a connection and exchanges hellos. It becomes the peer's link, unless an existing link takes precedence.
 func (p *peer) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.t.cfg.HandshakeTimeout)
 	defer cancel()

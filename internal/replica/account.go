@@ -11,7 +11,7 @@ import (
 )
 
 // A pool is a limited resource of the state, such as sessions or retained bytes. An account records how much of each pool one holder uses.
-// Accounts are computed from the other records and are not stored. They exist at every level, but limit nothing below level.Shares.
+// Accounts are computed from the other records and are not stored. They limit nothing until the cluster is upgraded to level.Shares.
 
 // HolderKind says what a Holder is. The numbers are stored.
 type HolderKind uint8
@@ -30,7 +30,7 @@ type Holder struct {
 	Name string // of a user, bridge or queue
 }
 
-// maxHolderName bounds the length of a user's name in a record, so that the name fits into messageOverhead.
+// maxHolderName bounds a user's name in a record, so that the fixed bytes charged for each message (messageOverhead) cover it.
 const maxHolderName = 128
 
 // UserNamed returns the holder for a user. A name longer than maxHolderName is shortened, and a hash of the full name is appended.
@@ -74,7 +74,7 @@ type account struct {
 	Holder
 	held   Amounts
 	quota  *quota // nil unless an operator has set a quota
-	parked int    // bytes of parked messages, see maxParkedTotal
+	parked int    // bytes of new messages held back while its sessions catch up from the history; see maxParkedTotal
 	pins   int    // sessions and running commands that refer to the account; it is not removed while there are any
 }
 

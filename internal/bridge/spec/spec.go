@@ -79,7 +79,7 @@ type In struct {
 type Mapping struct {
 	To  string `toml:"to"`
 	QoS *int   `toml:"qos"` // nil: the message keeps its own
-	// MaxQoS and Retain are for remote systems that lack a QoS or retained messages, and cannot announce that.
+	// MaxQoS caps the QoS and Retain can clear the retain flag, for remote systems that lack these and cannot say so on connecting.
 	MaxQoS *int  `toml:"max-qos"`
 	Retain *bool `toml:"retain"` // false clears the flag
 
@@ -161,7 +161,8 @@ type Owner interface {
 	ReportLoss(subject string, count uint64)
 }
 
-// Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge. Only dialling needs cluster and owner.
+// Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge.
+// A caller that will not use the returned Dial may pass "" for the cluster's ID, and nil for owner.
 func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
 	if err := p.checkServers(filepath.Join(dir, serversFile)); err != nil {
 		return nil, err
