@@ -109,8 +109,7 @@ func TestLimitsPage(t *testing.T) {
 	rows := 0
 	for line := range strings.Lines(string(page)) {
 		cells := strings.Split(line, " | ")
-		// The rows of a node's pools give a user's share of the setting, not its default.
-		if len(cells) < 4 || defaults[cells[1]] == "" || strings.HasPrefix(line, "| `node_") {
+		if len(cells) < 4 || defaults[cells[1]] == "" {
 			continue
 		}
 		rows++

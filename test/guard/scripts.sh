@@ -46,4 +46,4 @@ python=$(newer '\.py$')
 check "$python" flake8 --max-line-length 140
 check "$(echo "$python" | grep -vE '^test/|/testdata/' || true)" mypy --strict --ignore-missing-imports --cache-dir /dev/null
 export NODE_PATH=/usr/share/nodejs # where Debian has eslint's modules; a Node.js from elsewhere does not look there
-check "$(newer '\.[cm]?js$')" eslint --no-eslintrc --config test/guard/eslint.json
+check "$(newer '\.[cm]?js$')" eslint --format unix --no-eslintrc --config test/guard/eslint.json
