@@ -38,7 +38,7 @@ var ErrJudges = errors.New("a round has fewer judges than a supermajority")
 type Config struct {
 	Members int // nodes in the address book, 1 to event.MaxMembers
 	// CoinPeriod makes every CoinPeriod-th round of voting a coin round, in which no fame is decided; default 5. The
-	// minimum is 3, because the rules for late candidates and unanimous first votes need a majority of second votes
+	// minimum is 3, because the shortcuts in election.go (addCandidate, decideUnanimous) need a majority of second votes
 	// before the first coin round.
 	CoinPeriod int
 	// TallyOnly disables deciding on unanimous first votes. The results are the same, but come later. It is for tests
@@ -55,7 +55,8 @@ type Config struct {
 	Observer      Observer // nil outside of tests
 }
 
-// Round is a decided round. Its judges are its famous witnesses; the round orders their common ancestors.
+// Round is a decided round. It orders the common ancestors of its judges. These are the witnesses (each member's first event in the
+// round) that the election found famous, that is, seen early by most members.
 type Round struct {
 	Number  uint64
 	Judges  []event.ID     // sorted by creator

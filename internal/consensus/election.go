@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// election decides which witnesses of the pending round are famous.
+// election decides which witnesses (each member's first event in a round) of the pending round are famous, that is, seen early by most
+// members. The pending round is the first undecided one; witnesses of later rounds vote.
 type election struct {
 	round      int64
 	candidates []candidate
@@ -103,7 +104,7 @@ func (l *election) addFirstVoter(v *vertex) {
 }
 
 // decideUnanimous decides the candidates on which every member's first vote is the same. No later tally can differ: most
-// of any voter's electors belong to correct members, and each of these has only one witness, which has voted already.
+// of any voter's electors (see findElectors) belong to correct members, and each of these has only one witness, which has voted already.
 //
 // If a member that forked has voted both ways, either vote counts. Waiting for a tally instead could block the cluster: a
 // member that does not know the fork decides the round and creates its next events in the round after it, and a member

@@ -9,8 +9,8 @@ import (
 // Engine is the consensus state of one member.
 //
 // It has two parts. The window holds all events that are not ancient (too old to be ordered). The slab holds a vertex for each
-// event that still affects the result: events that are not ordered yet, and the judges of the latest decided round, from which
-// rounds are computed. An ordered event needs no vertex: its ancestors are ordered too, so no graph traversal has to pass it.
+// event that still affects the result: events that are not ordered yet, and the judges (see [Round]) of the latest decided round, from
+// which rounds are computed. An ordered event needs no vertex: its ancestors are ordered too, so no graph traversal has to pass it.
 type Engine struct {
 	cfg    Config
 	quorum int
@@ -72,9 +72,9 @@ func supermajority(cfg Config) int {
 	return event.Members(cfg.Members).Quorum()
 }
 
-// Insert adds a sealed event and returns the rounds that it decided, in order. Each parent must have been inserted before,
-// unless it is ancient or the event claims that it is. Known and ancient events are ignored. The engine keeps a reference
-// to the event until it is ancient.
+// Insert adds an event whose ID has been computed (see event.Event.Seal) and returns the rounds that it decided, in order. Each parent
+// must have been inserted before, unless it is ancient or the event claims that it is. Known and ancient events are ignored. The engine
+// keeps a reference to the event until it is ancient.
 func (e *Engine) Insert(ev *event.Event) []Round {
 	if ev.Creator >= e.cfg.Members || ev.BirthRound < e.ancient || e.Get(ev.ID()) != nil {
 		return nil
@@ -163,7 +163,7 @@ func (e *Engine) Ordered(id event.ID) bool {
 // RoundOf returns an event's round given the latest decided round, or NegInf if the event is unknown or has none.
 func (e *Engine) RoundOf(id event.ID) int64 { return e.vertices[e.held[id].vertex].round }
 
-// Witness reports whether the event is a witness.
+// Witness reports whether the event is a witness: its creator's first event in a round.
 func (e *Engine) Witness(id event.ID) bool { return e.witness(e.held[id].vertex) }
 
 // recompute recomputes all vertices, parents first, after the judges have changed. It also releases the vertices that are

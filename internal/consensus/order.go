@@ -24,8 +24,8 @@ type received struct {
 	key        event.ID // the event ID XOR the judges' IDs; see whiten
 }
 
-// receive returns the common ancestors of the judges that were not ordered before, in the order of insertion. The result is
-// valid until the next call.
+// receive returns the unordered events that are ancestors of all judges (the famous witnesses of the decided round), in the order of
+// insertion. The result is valid until the next call.
 //
 // For each vertex and judge it computes the time of the judge's oldest self-ancestor that descends from the vertex. It
 // starts with the judge's self-ancestors and passes their times from children to parents, keeping the minimum. Time

@@ -2,7 +2,7 @@ package consensus
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// computeVertex computes a vertex's round and rows from those of its parents.
+// computeVertex computes a vertex's round and its rows (tables of what it sees of each member; see slab.go) from those of its parents.
 func (e *Engine) computeVertex(h handle) {
 	e.mergeParents(h)
 	strong := 0

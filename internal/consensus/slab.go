@@ -30,7 +30,7 @@ type vertex struct {
 	gone    bool  // about to be released
 	voter   int32 // index among the voters of the current election
 	inRound int32 // generation among the events that are being ordered, else 0
-	depth   int32 // generation counting all linked ancestors; only for RetainedGeneration
+	depth   int32 // generation counting all linked ancestors; only for the test mutation RetainedGeneration
 }
 
 // The rows of a vertex. Each has one handle per member.

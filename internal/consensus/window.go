@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// add adds an event to the window and creates its vertex, linked to its parents.
+// add adds an event to the window (the events that are not too old to be ordered) and creates its vertex, linked to its parents.
 func (e *Engine) add(ev *event.Event) handle {
 	h := e.alloc()
 	e.vertices[h] = vertex{event: ev, creator: ev.Creator, birth: ev.BirthRound}
@@ -49,9 +49,9 @@ func (e *Engine) leastBirth(list []handle) uint64 {
 	return least
 }
 
-// expireAncient raises the ancient threshold to the oldest entry of births, removes the events below it, and returns those that
-// were not ordered. The threshold never falls, because a judge descends from a judge of the previous round and no event
-// has a lower birth round than its parents.
+// expireAncient raises the birth round below which events are ancient to the oldest entry of Engine.births, removes the events below
+// it, and returns those that were not ordered. The threshold never falls, because a judge descends from a judge of the previous round
+// and no event has a lower birth round than its parents.
 func (e *Engine) expireAncient() (stale []*event.Event) {
 	if extra := len(e.births) - e.cfg.RoundsKept; extra > 0 {
 		e.births = slices.Delete(e.births, 0, extra)

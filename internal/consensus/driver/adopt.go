@@ -18,7 +18,7 @@ import (
 //     can be changed, because an ID is a hash over the payload and the parents.
 //   - The other Events are not covered. If some of their parents were omitted, the receiver would compute other rounds for
 //     them, so it drops them all and fetches them from its peers, like later events. The order of arrival does not matter.
-//   - Gaps mark events that own events must not build on yet, because other nodes may be unable to insert them. The receiver
+//   - Gaps mark events that this node must not use as parents yet, because others may be unable to insert them. The receiver
 //     sets all gaps to 0: every node that decides the round has to insert the ancestors of its judges anyway.
 //   - Last holds at most one event of each creator, signed by it, none of which affects consensus any more. If one is omitted,
 //     the receiver cannot report it to its creator after that has lost its data; but the creator asks other members too. The
@@ -152,8 +152,8 @@ func (s *Snapshot) Anchor() [sha256.Size]byte {
 	return sha256.Sum256(b)
 }
 
-// Adopt returns the trusted part of a peer's snapshot, or an error if its anchor is not the certified one. The result shares
-// the events. The caller still has to verify their signatures and to add this node's own last event.
+// Adopt returns the trusted part of a peer's snapshot, or an error if its Anchor differs from the given one, which a supermajority has
+// signed. The result shares the events. The caller still has to verify their signatures and to add this node's own last event.
 func (s *Snapshot) Adopt(members int, anchor [sha256.Size]byte) (*Snapshot, error) {
 	if err := s.Check(members); err != nil {
 		return nil, err

@@ -9,9 +9,9 @@ import (
 // answer sends the events that a peer requested and those of their ancestors that it is not known to have, parents first.
 //
 // If that is too much for one message, the oldest events are sent, because the peer can insert them at once. But the
-// peer may already have them if it reported tips that are unknown here, or if it repeats its request after receiving
-// them. It would then get the same events again and again. In these cases it gets the requested events, which it
-// certainly lacks, and their nearest ancestors.
+// peer may already have them if it reported tips (its newest events of each creator) that are unknown here, or if it repeats its
+// request after receiving them. It would then get the same events again and again. In these cases it gets the requested events, which
+// it certainly lacks, and their nearest ancestors.
 func (d *Driver) answer(peer int, m *event.Message) {
 	unknown := d.unknownChains(peer, m.Tips)
 	list := d.eventsToAnswer(peer, m)

@@ -15,8 +15,9 @@ const (
 	bootTimeout = 5e9
 )
 
-// boot is the state of the observation phase after a start. The disk may be an old copy, so the node asks its peers for its
-// last event. If it reused that event's sequence number, it would fork.
+// boot is the state of the observation phase after a start, in which the node creates no events. The disk may be an old copy, so the
+// node asks its peers for its last event. If it reused that event's sequence number, it would fork: its chain (the events that it has
+// created) would have two events with one number.
 type boot struct {
 	active       bool  // the observation phase is over
 	founded      bool  // the cluster exists, or is to be founded without the absent members
@@ -34,8 +35,8 @@ type boot struct {
 	kept      *event.Event // the last own event that was known before peers sent any; nil until they do
 }
 
-// observe ends the observation phase once n−f nodes, this one included, have reported their tips of this node's chain, and
-// this node has all these tips. If more than f nodes may have lost events, it waits a while for all members. Founding a new
+// observe ends the observation phase once n−f nodes, this one included, have reported the newest events of this node that they know
+// (tips), and this node has all these tips. If more than f nodes may have lost events, it waits a while for all members. Founding a new
 // cluster needs all members.
 func (d *Driver) observe() {
 	b := &d.boot
@@ -100,7 +101,7 @@ func (d *Driver) awaitsAnswer() bool {
 	return d.Own() != nil && slices.ContainsFunc(d.peers, func(p peer) bool { return p.connected && !p.answered })
 }
 
-// booting counts the nodes that observe, this one included.
+// booting counts the nodes that are in the observation phase, this one included.
 func (d *Driver) booting() int {
 	count := 1
 	for p := range d.peers {
@@ -111,7 +112,7 @@ func (d *Driver) booting() int {
 	return count
 }
 
-// hasLastOwn reports whether this node's last known event is in the window.
+// hasLastOwn reports whether this node's last known event is among the inserted events that the driver holds (the window).
 func (d *Driver) hasLastOwn() bool {
 	e := d.boot.last
 	if e != nil && e.BirthRound < d.window.ancient {
@@ -207,7 +208,8 @@ func (d *Driver) Own() *event.Event {
 func (d *Driver) Started() bool { return d.boot.active }
 
 // recordBoot records whether the peer is observing after a start. A peer that has just restarted may have lost events, so this
-// node forgets which events the peer had and which round it had reached. Its echoes still count, because those events exist.
+// node forgets which events the peer had and which round it had reached. What its events have confirmed of this node's chain
+// (peer.echo) stays valid, because those events still exist.
 func (d *Driver) recordBoot(peer int, booting bool) {
 	p := &d.peers[peer]
 	if booting && !p.booting {

@@ -11,7 +11,7 @@ import (
 // maxCreations bounds the own events created by one call. Only a node that is a quorum by itself creates more than one.
 const maxCreations = 16
 
-// creator is the state needed for creating own events.
+// creator is the state needed for creating this node's events ("own events").
 type creator struct {
 	own        *vertex         // the last own event, nil if none
 	seq        uint64          // sequence number of the last own event, 0 if none
@@ -93,8 +93,8 @@ func (d *Driver) plan() (plan, bool) {
 	return p, p.preview.Advances || news && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // reasons (a), (b)
 }
 
-// capped reports whether events for reasons (c) and (d) must wait because too many own events are not echoed yet. A peer echoes
-// an event by creating a descendant of it. There are two exceptions:
+// capped reports whether events that are not urgent (reasons (c) and (d) in docs/consensus.md) must wait because too many own events
+// are not echoed yet. A peer echoes an event by creating a descendant of it. There are two exceptions:
 //
 //   - If all payload is ordered, no peer has a reason to create events, so new payload must not wait for their echo.
 //   - If there are new events from a supermajority, this node included, the limit does not apply. Otherwise nodes that have all
@@ -120,8 +120,8 @@ func (d *Driver) unechoed() uint64 {
 	return d.creator.seq - echoed
 }
 
-// otherParents returns the tips that this node's chain does not descend from yet, at most one of each creator. The
-// slice is valid until the next call.
+// otherParents returns the tips (newest events of other creators) that this node's chain does not descend from yet, at most one of each
+// creator. The slice is valid until the next call.
 func (d *Driver) otherParents() []*vertex {
 	own := d.creator.own
 	afresh := own == nil || own.ancient
@@ -161,10 +161,10 @@ func (d *Driver) tipOf(creator int) *vertex {
 }
 
 // latestInsertable returns the latest event on the tip's chain that every node will soon be able to insert. The search ends at
-// seen, if that is on the chain.
+// the event given as seen, if that is on the chain.
 //
-// An event may have a missing parent that became ancient only a few rounds ago. A node that has not decided those
-// rounds yet still waits for the parent, which a faulty member may have invented. If own events descended from that
+// An event may have a missing parent that became ancient (too old to be ordered or waited for) only a few rounds ago. A node that has
+// not decided those rounds yet still waits for the parent, which a faulty member may have invented. If own events descended from that
 // event, such a node could not insert them and would be stuck.
 //
 // If no round is decided for a while, events of creators that have not forked are accepted anyway, because two nodes
@@ -211,7 +211,7 @@ func (d *Driver) preview(others []*vertex) consensus.Preview {
 }
 
 // makeEvent creates an own event, inserts it and pushes it to the peers. It returns false if the event cannot be
-// signed; the payload is then returned as stale.
+// signed; the caller then gets the payload back in Ready.Stale.
 func (d *Driver) makeEvent(p plan) bool {
 	c := &d.creator
 	e := d.compose(p.others)

@@ -25,8 +25,8 @@
 // snapshot's Anchor. The caller decodes it, calls Adopt, verifies the signatures, adds this node's Own event with AddLast,
 // writes the result to disk, and restores from it with an empty log.
 //
-// After every start the node only observes until peers have reported its last event, because its disk may be an old copy.
-// [Driver.Hold] keeps a node from creating events.
+// After every start the node creates no events (it "observes") until peers have reported its last event, because its disk may be an old
+// copy. [Driver.Hold] keeps a node from creating events.
 //
 // Times are in nanoseconds since 1970 by this node's clock. Backward clock steps are tolerated: timers keep their remaining
 // time.
@@ -66,8 +66,8 @@ type Config struct {
 	Durable bool
 	// Exclusive makes the node stop creating events when it learns that another process signs with its key.
 	Exclusive bool
-	// Sign signs a sealed own event; nil leaves it unsigned. If it returns an error, the event is not created, and the
-	// driver tries again with the next Tick.
+	// Sign signs an event of this node whose ID has been computed; nil leaves it unsigned. If it returns an error, the event is not
+	// created, and the driver tries again with the next Tick.
 	Sign func(*event.Event) error
 	// Coin returns the coin byte of an own event, which should be unpredictable. If nil, the byte is 0.
 	Coin func() byte
@@ -111,8 +111,8 @@ type Policy struct {
 	// MaxUnechoed is how many own events may follow the last one that a supermajority has echoed, that is, used as an ancestor
 	// of their events; default 4.
 	MaxUnechoed int
-	// BusyTips and IdleTips are the intervals, in ns, at which tips are sent to a peer while there are new events and
-	// while there are none; defaults 500 ms and 2 s. Members' timers are offset by their index.
+	// BusyTips and IdleTips are the intervals, in ns, at which tips (the newest known event of each creator) are sent to a peer while
+	// there are new events and while there are none; defaults 500 ms and 2 s. Members' timers are offset by their index.
 	BusyTips, IdleTips int64
 	// Reunion is how many ns a node that is Unsure, or started with an empty disk, waits for all members before it
 	// starts without some; default 10 s.
@@ -132,7 +132,7 @@ type Limits struct {
 	// CreatorEvents bounds the events of one creator that are not ancient, not counting those that other events refer
 	// to; default 4,096.
 	CreatorEvents int
-	// KeptEvents and KeptBytes bound the ancient events kept for peers that lag; defaults 65,536 and 64 MiB.
+	// KeptEvents and KeptBytes bound the ancient events (too old to be ordered) kept for peers that lag; defaults 65,536 and 64 MiB.
 	KeptEvents, KeptBytes int
 	// MessageEvents and MessageBytes bound the events in one message; defaults 512 and 2 MiB. A single larger event is
 	// still sent.
@@ -153,7 +153,7 @@ type Ready struct {
 	// Config.Engine.SnapshotEvery. A new log that starts with Persist fits each of these snapshots; events that are also in
 	// the snapshot do no harm.
 	Snapshots []Snapshot
-	// Stale lists own events of this incarnation that will never be ordered, by ascending sequence number. After
+	// Stale lists events created in this run of the node that will never be ordered, by ascending sequence number. After
 	// applying Ordered, the caller submits its transactions again, starting with the first unapplied one. No own event
 	// is created before Advance.
 	Stale []*event.Event
@@ -211,9 +211,9 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// margin is for how many decided rounds a missing parent must have been ancient before own events build on its child. If an
-// event of another creator is in between, half the margin is enough, because that creator has waited too. Nodes decide a round
-// at different times, so with the full margin each could end up waiting for the next.
+// margin is for how many decided rounds a missing parent must have been ancient before this node uses that parent's child as an
+// ancestor of its events. If an event of another creator is in between, half the margin is enough, because that creator has waited too.
+// Nodes decide a round at different times, so with the full margin each could end up waiting for the next.
 const margin = 4
 
 // never is a time that is not reached.

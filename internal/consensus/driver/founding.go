@@ -15,7 +15,7 @@ import (
 //     disks were lost, n−f members may not know the node's last event. So unless all members have answered, the node waits
 //     until it has received no further own event for Policy.Reunion.
 
-// founding reports whether this node observes with an empty disk and has not heard of an existing cluster.
+// founding reports whether this node has started with an empty disk, creates no events yet, and has not heard of an existing cluster.
 func (d *Driver) founding() bool {
 	return d.empty && !d.boot.active && !d.boot.founded && len(d.window.byID) == 0 &&
 		(!consensus.MutationsBuilt || d.cfg.Mutation != FoundsWithQuorum)

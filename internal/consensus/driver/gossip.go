@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// A message with at least longAnswerEvents events counts as part of a long answer, not as a push. So does a message that is at
-	// least half full.
+	// A message with at least longAnswerEvents events counts as part of a long answer, not as events sent unasked (a push). So does a
+	// message that is at least half full.
 	longAnswerEvents = 16
 	// Estimated sizes in bytes: of an event without parents and payload, of a parent, and of a tip.
 	eventOverhead, parentSize, tipSize = 160, 48, 40
@@ -118,8 +118,8 @@ func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	return missed
 }
 
-// walk calls the function into for the given vertices and their ancestors, each once and in no particular order. It continues to the
-// parents of those for which into returns true.
+// walk calls its callback (into) for the given vertices and their ancestors, each once and in no particular order. It continues to the
+// parents of those for which the callback returns true.
 func (d *Driver) walk(from []*vertex, into func(*vertex) bool) {
 	d.visit++
 	stack := append(make([]*vertex, 0, stackSize), from...)
@@ -150,7 +150,8 @@ func (d *Driver) isLongAnswer(events []*event.Event) bool {
 
 func byIndex(a, b *vertex) int { return cmp.Compare(a.index, b.index) }
 
-// receiveTips records which events the peer has and requests those that this node lacks.
+// receiveTips records which events the peer has, judging by its tips (its newest events of each creator), and requests those that this
+// node lacks.
 func (d *Driver) receiveTips(from int, m *event.Message) {
 	p := &d.peers[from]
 	if (m.Answer || d.empty) && !p.answered {
@@ -171,7 +172,7 @@ func (d *Driver) receiveTips(from int, m *event.Message) {
 	}
 }
 
-// sendTips sends this node's tips to the peer. While the node observes, it also asks for the peer's tips.
+// sendTips sends this node's tips to the peer. Until the node creates events after a start, it also asks for the peer's tips.
 func (d *Driver) sendTips(to int) {
 	p := &d.peers[to]
 	p.tipsSentAt, p.tipsSentChanges = d.time, d.changes

@@ -35,8 +35,8 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 	d.insertArrivals()
 }
 
-// enqueue adds an event that is neither held nor ancient to the arrivals or, if it cannot be inserted yet, to the waiting
-// events.
+// enqueue adds an event that is neither inserted already nor ancient (too old to be ordered) to the arrivals or, if it cannot be
+// inserted yet, to the waiting events.
 func (d *Driver) enqueue(a arrival) {
 	missing := d.missing(a.event)
 	if len(missing) == 0 && a.event.BirthRound <= d.engine.Pending() {
@@ -72,7 +72,7 @@ func (d *Driver) missing(e *event.Event) []event.ID {
 	return ids
 }
 
-// blocks reports whether an event has to wait for this parent: it is not held and not known to be ancient.
+// blocks reports whether an event has to wait for this parent: it is not inserted and not known to be ancient.
 func (d *Driver) blocks(p *event.Parent) bool {
 	return p.BirthRound >= d.window.ancient && d.window.byID[p.ID] == nil && !d.expired.has(p.ID)
 }
@@ -169,7 +169,7 @@ func (d *Driver) refuses(a arrival) bool {
 	return wanters.count() <= d.faults
 }
 
-// vouched reports whether a branch beyond the limit is accepted because a member other than its creator has sent it. This
+// vouched reports whether a branch of a fork beyond Limits.Branches is accepted because a member other than its creator has sent it. This
 // applies only while ordering is stalled: that member may have decided a round by means of this branch although none of its
 // own events descends from it, and the two nodes would wait for each other. Each member can vouch for as many branches as a
 // correct member may hold.
@@ -224,7 +224,7 @@ func (d *Driver) accept(a arrival) {
 	d.echo(a.event.Creator, v.own)
 }
 
-// insert adds an event that has all its parents to the window, the log and the engine.
+// insert adds an event that has all its parents to the driver's graph (the window), the log and the engine.
 func (d *Driver) insert(e *event.Event) *vertex {
 	v := d.admit(e)
 	d.ready.Persist = append(d.ready.Persist, e)

@@ -67,7 +67,7 @@ func (d *Driver) restartStrandedTimer(peer int) {
 	}
 }
 
-// stranded reports whether a node that is held (see Hold) lacks events that its peers no longer have. If no member creates
+// stranded reports whether a node that must not create events (see Hold) lacks events that its peers no longer have. If no member creates
 // events, no new round shows that the node is behind. The sign is that events of correct members wait here for missing
 // parents, and none was inserted for a while.
 func (d *Driver) stranded() bool {
@@ -87,8 +87,8 @@ func (d *Driver) stranded() bool {
 //
 // An own event that this process did not create is no proof by itself. An earlier run may have created it and the node
 // may have lost it, because of a restored backup or a power failure, and the only peer that has it may have returned
-// late. Birth rounds and incarnations cannot tell the two cases apart, because a lost event may be ahead of everything
-// that other nodes know. So one of these is required:
+// late. The round and the run number (incarnation) in the event cannot tell the two cases apart, because a lost event may be ahead of
+// everything that other nodes know. So one of these is required:
 //
 //   - The event descends from one that this process created. It was then created while this process ran, as an earlier run's
 //     events cannot descend from later ones.

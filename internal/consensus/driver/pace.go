@@ -6,7 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// The interval between own events depends on the delays to the peers. A delay is measured when a peer builds on an own event.
+// The interval between own events depends on the delays to the peers. A delay is measured when a peer echoes an event of this node (an
+// own event), that is, creates a descendant of it.
 const (
 	// firstDelay is the one-way delay, in ns, that is assumed before the first measurement.
 	firstDelay = 10e6
@@ -48,7 +49,7 @@ func (d *Driver) measure(peer int, own uint64) {
 // by slowPeerDivisor.
 //
 // An event of that peer has the birth round that was pending one delay ago, and arrives another delay later. If the
-// other members were close to each other and had decided all kept rounds by then, none of its events could ever be
+// other members were close to each other and had decided consensus.Config.RoundsKept rounds by then, none of its events could ever be
 // ordered. A round takes two events of each member, so they decide at most slowPeerDivisor rounds in the meantime.
 const slowPeerDivisor = 12
 
@@ -93,8 +94,8 @@ const (
 // are about to arrive. Each of these is a candidate, and its election takes longer if only some of the voters see it.
 //
 // If the pending election already takes long, the event waits for the witnesses of all members, so that all voters have
-// the same electors. Otherwise each voter would count the quorum nearest to it, and two distant sites could outvote
-// each other for ever. Only members that took part in the latest rounds are waited for.
+// the same electors (the witnesses whose votes they count). Otherwise each voter would count the quorum nearest to it, and two distant
+// sites could outvote each other for ever. Only members that took part in the latest rounds are waited for.
 func (d *Driver) linger(p consensus.Preview) bool {
 	c := &d.creator
 	if !p.Advances || p.Round <= 1 {
@@ -125,8 +126,8 @@ func (d *Driver) activeMembers() int {
 	return n
 }
 
-// spacing returns the minimum interval, in ns, before an event for reason (c) or (d) in docs/consensus.md. A single-node cluster
-// waits only if that lets it sign once for several transactions.
+// spacing returns the minimum interval, in ns, before an event that is not urgent (reason (c) or (d) in docs/consensus.md). A
+// single-node cluster waits only if that lets it sign once for several transactions.
 func (d *Driver) spacing() int64 {
 	c := &d.creator
 	if len(d.peers) == 1 && (c.batch < fewTransactions || c.batch >= manyTransactions) && c.err == nil {

@@ -10,7 +10,8 @@ import (
 // Snapshot is the state from which another driver can continue, after a restart or on a peer.
 type Snapshot struct {
 	consensus.Snapshot
-	// Thresholds are the ancient thresholds after the latest decided rounds, the oldest first.
+	// Thresholds has one entry for each of the latest decided rounds, the oldest first: the birth round below which events were then
+	// ancient (too old to be ordered).
 	Thresholds []uint64
 	// Gaps has for each of Events the highest birth round of a parent, its own or an ancestor's, that was never
 	// held, or 0 if there is none. Parents that were held but are missing in the snapshot because they are ancient
@@ -58,8 +59,8 @@ func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	return s
 }
 
-// Restore returns a driver that continues from a snapshot. Like a new driver, it observes first. Restore returns an error if
-// the snapshot is inconsistent.
+// Restore returns a driver that continues from a snapshot. Like a new driver, it creates no events until peers have reported its last
+// one. Restore returns an error if the snapshot is inconsistent.
 func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 	cfg.Engine.Members = cfg.Members
 	engine, err := consensus.Restore(cfg.Engine, s.Snapshot)

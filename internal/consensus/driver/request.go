@@ -9,11 +9,11 @@ import (
 const (
 	// maxWants bounds the outstanding requests for events that one peer reported, so that a peer that invents
 	// thousands of events does not delay other requests. All of them fit into one message. Events beyond the limit
-	// are requested when the peer sends its tips again.
+	// are requested when the peer sends its tips (its newest events of each creator) again.
 	maxWants = event.MaxMessageIDs
 	// maxTipAsks limits the requests for an event that is only known from a peer's tips. Later tips can start new requests.
 	maxTipAsks = 3
-	// maxAskDelay bounds, in ns, how long the node waits for an event to be pushed before it requests it.
+	// maxAskDelay bounds, in ns, how long the node waits for an event to arrive unasked (a push) before it requests it.
 	maxAskDelay = 100e6
 	// minAskTimeout and maxAskTimeout bound the interval, in ns, between two requests for the same event.
 	minAskTimeout, maxAskTimeout = 20e6, 5e9
@@ -39,7 +39,7 @@ type wants struct {
 	list []*want
 	due  int64 // no request is due before this time
 
-	heavyTill int64 // until when requests wait for heavy events in transit
+	heavyTill int64 // until when requests wait for large events in transit; see heavyPayload
 }
 
 // want schedules a request for the event with this ID, to the given peer first. It leaves time for a push of the event
@@ -89,7 +89,7 @@ func (d *Driver) allowRequests(peer int) {
 	d.wants.due = min(d.wants.due, d.time)
 }
 
-// recordAnswered allows requests to the peer again if the events contain an answer.
+// recordAnswered allows requests to the peer again if the received events answer a request of this node.
 func (d *Driver) recordAnswered(from int, events []*event.Event) {
 	if d.peers[from].asked == 0 {
 		return
@@ -252,7 +252,7 @@ func (d *Driver) requestAllNow(peer int) {
 }
 
 // An event with a large payload ("heavy") takes longer to arrive than the measured delay, which comes from the quickest
-// echoes. Small events of other members overtake it. If it were forwarded or requested as early as a small one, it would be
+// replies of the peer. Small events of other members overtake it. If it were forwarded or requested as early as a small one, it would be
 // sent several times, and the copies would delay the next events.
 const (
 	// heavyPayload is the payload size, in bytes, at which an event counts as heavy: about QUIC's initial congestion window.

@@ -5,8 +5,8 @@ package driver
 // whose latest event is lowest in the graph. So no message is needed to agree on it, and the order restores itself after a
 // disturbance.
 //
-// A member that is late is skipped until its next event. After maxMisses skips the usual rules apply until the next span of
-// rounds begins. Then all members try round robin again together.
+// A member that is late is skipped until its next event. After maxMisses skips the usual rules for creating events (create.go) apply
+// until the next span of rounds begins. Then all members try round robin again together.
 const (
 	spanRounds = 128 // rounds in one span
 	maxMisses  = 16  // skips that are tolerated in one span

@@ -63,7 +63,7 @@ func (s *Snapshot) estimateSize() (bytes int) {
 	return bytes
 }
 
-// appendAnchored appends the fields before Events. They are covered by the anchor.
+// appendAnchored appends the fields before Events. They are covered by the hash that members sign ([Snapshot.Anchor]).
 func (s *Snapshot) appendAnchored(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, s.Round)
 	dst = binary.AppendUvarint(dst, uint64(s.Time))

@@ -3,7 +3,7 @@ package driver
 // Status is a snapshot of a driver's state for monitoring.
 type Status struct {
 	Pending   uint64 // the round that is being decided
-	Ancient   uint64 // events with a birth round below this are ancient
+	Ancient   uint64 // events with a birth round below this are ancient (too old to be ordered)
 	Own       uint64 // sequence number of the last own event, 0 if none
 	State     State
 	Err       error        // if not nil, ordering has stopped for good
@@ -20,7 +20,7 @@ type Status struct {
 	Memory    Memory       // whether the node has all its own events
 	Held      bool         // the node must not create events, see Hold
 	Ready     bool         // the node creates events, or would if Hold did not stop it
-	Founding  bool         // the node observes, has no data, and knows of no existing cluster
+	Founding  bool         // the node creates no events yet, has no data, and knows of no existing cluster
 	Absent    []int        // members that must connect before the cluster can be founded; nil if the node does not wait for any
 }
 
@@ -44,7 +44,7 @@ const lostTimeout = 10e9
 type PeerStatus struct {
 	Connected bool
 	Observing bool   // its last message said that it has just started and creates no events yet
-	Lag       uint64 // own events created since the last one that the peer has echoed
+	Lag       uint64 // own events created since the last one that an event of the peer descends from
 	Delay     int64  // estimated one-way delay in ns
 	Forks     uint64 // number of forks in its chain; a correct member has none
 	Handed    uint64 // approximate bytes sent to it on request

@@ -39,13 +39,13 @@ type vertex struct {
 	wanted     uint64  // the last traversal for a peer's request that named this event
 }
 
-// matches reports whether v matches a parent claim.
+// matches reports whether v is the event that p describes, which is a child's claim about its parent.
 func (v *vertex) matches(p *event.Parent) bool {
 	e := v.event
 	return e.Creator == p.Creator && e.Seq == p.Seq && e.BirthRound == p.BirthRound
 }
 
-// descends reports whether a, an event of the same creator, is on the self-chain of v.
+// descends reports whether a, an event of the same creator, is v or can be reached from v through self-parents.
 func (v *vertex) descends(a *vertex) bool {
 	for v != nil && !v.gone && !a.gone && v.event.Seq > a.event.Seq {
 		v = v.selfParent
@@ -53,7 +53,7 @@ func (v *vertex) descends(a *vertex) bool {
 	return v == a
 }
 
-// window holds the events that are not ancient and, for peers that lag, the latest ancient ones.
+// window holds the events that are not ancient (too old to be ordered) and, for peers that lag, the latest ancient ones.
 type window struct {
 	limits  *Limits
 	byID    map[event.ID]*vertex
@@ -108,7 +108,7 @@ func newWindow(members int, limits *Limits) *window {
 // firstIndex is the index of the first vertex. Lower indices are for the older events that addOlder adds.
 const firstIndex = 1 << 62
 
-// add adds an event that is not ancient and links it to those of its parents that are held. Self is this node's index.
+// add adds an event that is not ancient and links it to those of its parents that are held. The argument self is this node's index.
 func (w *window) add(e *event.Event, self int) *vertex {
 	v := &vertex{event: e, index: w.next, parents: make([]*vertex, 0, len(e.Parents))}
 	w.next++
@@ -158,7 +158,7 @@ func (w *window) addAsLast(e *event.Event) {
 	w.addTip(v)
 }
 
-// vouch records which member vouched for a branch beyond the limit.
+// vouch records which member sent v, and so vouched for a branch of a fork beyond Limits.Branches.
 func (w *window) vouch(v *vertex, voucher int) {
 	if !v.ancient {
 		v.vouched, v.voucher = true, voucher
@@ -379,7 +379,7 @@ func (w *window) resetKnown(peer int, tips []event.Tip) {
 	}
 }
 
-// unmark forgets which events were sent to the peer and, if known is true, which events it is known to have.
+// unmark forgets which events were sent to the peer and, if the argument known is true, which events it is known to have.
 func (w *window) unmark(peer int, known bool) {
 	for _, v := range w.byID { // the order does not matter: each is changed independently
 		v.sent.remove(peer)

@@ -45,10 +45,10 @@ type Parent struct {
 type Event struct {
 	Creator    int      // index of the creator in the address book
 	Seq        uint64   // 1 for a creator's first event, then one more each
-	BirthRound uint64   // the creator's pending round at creation, 1 at the start; never below a parent's
+	BirthRound uint64   // the creator's first undecided round at creation, 1 at the start; never below a parent's
 	Parents    []Parent // the self-parent first (none if Seq is 1), then at most one parent per other creator, sorted by creator
 	Time       int64    // when the creator got the newest parent or transaction, by its own clock, ns since 1970
-	Coin       byte     // the creator's contribution to coin rounds; only bit 0 is used
+	Coin       byte     // the creator's random vote, which breaks ties in elections; only bit 0 is used
 	Payload    []byte   // transactions, each a uvarint length and that many bytes
 	Signature  Signature
 

@@ -21,7 +21,7 @@ const (
 	allFlags = flagBoot | flagAnswer | flagVotes
 )
 
-// Tip is the newest event that a node knows on one branch of a creator's self-chain. A creator that never
+// Tip is the newest event that a node knows on one branch of a creator's chain of events. A creator that never
 // forked has one tip.
 type Tip struct {
 	Creator int
@@ -52,8 +52,8 @@ type Message struct {
 // Append appends the message's encoding.
 func (m *Message) Append(dst []byte) []byte { return m.append(dst, (*Event).Append) }
 
-// Parts returns the message's encoding as a list of slices, the first of which extends dst. Payloads with len >= least
-// get a slice of their own and are not copied.
+// Parts returns the message's encoding as a list of slices, the first of which extends dst. Payloads whose length reaches the argument
+// least get a slice of their own and are not copied.
 func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
 	last := m.append(dst, func(e *Event, dst []byte) []byte {
 		if len(e.Payload) < least {

@@ -39,7 +39,7 @@ const (
 	allReportFlags = flagForgotten | flagUnsettled | flagWaits | flagAnew
 )
 
-// Sealed reports whether the creator has sealed the state.
+// Sealed reports whether the creator has promised to end the current epoch with State; see Next.
 func (r *RecoveryReport) Sealed() bool { return r.Next != Domain{} }
 
 // Sign signs the report with its creator's key, under the domain of the creator's current epoch.

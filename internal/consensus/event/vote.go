@@ -15,7 +15,7 @@ type Vote struct {
 	Signature Signature
 }
 
-// votePrefix starts the signed bytes of a vote. The signed bytes of an event start with the domain, which is a hash that
+// votePrefix starts the signed bytes of a vote. The signed bytes of an event start with the cluster's [Domain], which is a hash that
 // nobody can make begin with these 24 bytes. So a vote's signature is never valid for an event.
 const votePrefix = "foxmq checkpoint vote 1\n"
 

@@ -18,7 +18,9 @@ const (
 //
 // Each event is described by six bytes:
 //
-//	0  low 4 bits: how many members are skipped; high 4 bits: the delay, in steps, until the event reaches the observer
+// 0  low 4 bits: how many members are skipped; high 4 bits: the delay, in steps, until the event reaches the node whose insertion order
+// the graph records
+//
 //	1  a bit for each member that gives no other-parent
 //	2  a bit for each member that gives an older event than its latest
 //	3  how much older; the state of the clock; transactions

@@ -154,7 +154,7 @@ func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, stri
 	return ev, name, nil
 }
 
-// cutNumber removes a suffix such as "@2" from head and returns the number. The argument otherwise is the default.
+// cutNumber removes a suffix such as "@2" from head and returns the number. Without such a suffix, the number is the last argument.
 func cutNumber(head, sign string, otherwise uint64) (string, uint64) {
 	before, digits, found := strings.Cut(head, sign)
 	if !found {

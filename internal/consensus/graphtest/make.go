@@ -102,7 +102,7 @@ func (w *world) lie(n *node, ev *event.Event) {
 	}
 }
 
-// fabricateParent makes a claim about a parent untrue, so that no link exists.
+// fabricateParent makes a claim about a parent untrue, so that consensus does not link the event to that parent.
 func (w *world) fabricateParent(n *node, ev *event.Event) {
 	p := &ev.Parents[w.rng.IntN(len(ev.Parents))]
 	own := ev.Seq > 1 && p == &ev.Parents[0]

@@ -41,7 +41,7 @@ func newPlay(g *Graph, liars byte, open Open) *play {
 
 func named(liar byte, member int) bool { return liar == 15 || int(liar) == member }
 
-// createEvent makes one event and sends it to the observer.
+// createEvent makes one event and sends it to the observer, an extra node whose order of insertion becomes the order of the graph.
 func (p *play) createEvent(s step) {
 	a := p.authors[(p.next+s.skip)%p.Members]
 	p.next = a.creator + 1
@@ -142,7 +142,7 @@ func (p *play) selfParent(a *author, s step) *event.Event {
 	return a.latestBut(0)
 }
 
-// clock returns a member's time in ns. For most values of state it is the true time.
+// clock returns a member's time in ns. For most values of the argument state it is the true time.
 func (p *play) clock(state int) int64 {
 	now := startTime + int64(p.now)*p.tick
 	switch state {

@@ -2,7 +2,7 @@ package reference
 
 import "fmt"
 
-// Check makes the oracle verify, from now on, the invariants that hold for every graph with at most f faulty members.
+// Check makes this reference implementation verify, from now on, the invariants that hold for every graph with at most f faulty members.
 // Violation returns the result.
 func (o *Oracle) Check() { o.check = true }
 
@@ -25,7 +25,7 @@ type witnessKey struct {
 	creator int
 }
 
-// verifyEvent checks one event; strong collects the witnesses that any event strongly sees.
+// verifyEvent checks one event; the map strong collects the witnesses that any event strongly sees.
 func (o *Oracle) verifyEvent(x *vertex, strong map[witnessKey]*vertex) error {
 	if x.round < x.parentRound {
 		return fmt.Errorf("a child's round ≥ its parents': %s is of round %d, a parent of %d",

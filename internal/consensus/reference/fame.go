@@ -87,7 +87,7 @@ func (o *Oracle) verdict(v, c *vertex) Fame {
 	return Undecided
 }
 
-// unanimous returns what the first votes on c, up to that of the last voter, decide: the vote that every member has
+// unanimous returns what the first votes on c, up to that of the voter given as last, decide: the vote that every member has
 // cast at least once.
 func (o *Oracle) unanimous(last, c *vertex) Fame {
 	yes, no := map[int]bool{}, map[int]bool{}

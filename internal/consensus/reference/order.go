@@ -81,7 +81,7 @@ func (o *Oracle) ancestors(x *vertex) []bool {
 }
 
 // firstHad returns, for each judge, the time of its oldest self-ancestor that descends from x, in ascending order. It caches
-// in have the ancestor sets that it computes.
+// the ancestor sets that it computes in the map named have.
 func (o *Oracle) firstHad(judges []*vertex, x *vertex, have map[*vertex][]bool) []int64 {
 	var times []int64
 	for _, j := range judges {
@@ -102,7 +102,7 @@ func (o *Oracle) firstHad(judges []*vertex, x *vertex, have map[*vertex][]bool) 
 func (x *received) consensusTime() int64 { return x.times[len(x.times)/2] }
 
 // order sorts the events of one round: by consensus time, then by the other times from the median outwards, then
-// by generation, then by id, whitened with the judges' ids so that nobody can choose an id that comes early.
+// by generation, then by id, XORed ("whitened") with the judges' ids so that nobody can choose an id that comes early.
 func order(set []received, judges []*vertex) {
 	white := whitener(judges)
 	slices.SortFunc(set, func(a, b received) int {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// tableAfter is the number of valid signatures after which a member's key gets a table. Verifying that many costs about as
-	// much as building the table.
+	// tableAfter is the number of valid signatures after which a member's key gets a table of precomputed multiples. Verifying that
+	// many costs about as much as building the table.
 	tableAfter = 128
 	// maxWidth is the largest digit width in bits. It gives tables of 1.2 MiB. One more bit would double that, and save only 2
 	// of 26 point additions.
@@ -94,7 +94,7 @@ func newTable(key *ecdsa.PublicKey, width int) *table {
 	return t
 }
 
-// addMultiple adds k × Q to sum. Add is complete: it also handles equal points, opposite points and infinity.
+// addMultiple adds k × Q to sum. The point addition needs no special cases: it also handles equal points, opposite points and infinity.
 func (t *table) addMultiple(sum *nistec.P256Point, k *big.Int) {
 	var negated nistec.P256Point
 	carry := 0

@@ -74,7 +74,8 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 	return kept
 }
 
-// Known counts the events that are in the cache (known), and the others whose birth round is below ancient (late).
+// Known counts the events that are in the cache (known), and the others whose birth round is below the argument ancient, so that they
+// are too old to be ordered (late).
 func (v *Verifier) Known(events []*event.Event, ancient uint64) (known, late int) {
 	for _, e := range events {
 		switch {
