@@ -82,7 +82,8 @@ func colluding(s *Scenario, r *rand.Rand) {
 	s.Members, s.Schemers = 7, 2
 }
 
-// splitAudience connects each member to one of two twins, or rarely to both, and changes that from time to time.
+// splitAudience connects each member to one of two twins (hosts that run with the same key), or rarely to both, and changes that from
+// time to time.
 func (w *World) splitAudience(a, b *host) {
 	if w.ended {
 		return

@@ -99,7 +99,7 @@ func (l *liar) randomPayload(f *event.Event) {
 	f.Payload = event.AppendTransaction(nil, []byte{byte(l.w.rng.Uint32()), byte(l.w.rng.Uint32())})
 }
 
-// setSelfParent makes self the self-parent of f. If self is nil, f becomes a first event.
+// setSelfParent makes the event self the self-parent of f. If that is nil, f becomes a first event.
 func setSelfParent(f, self *event.Event) {
 	if f.Seq > 1 {
 		f.Parents = f.Parents[1:]

@@ -118,9 +118,9 @@ func (b *bomber) made(l *liar, e *event.Event) {
 	}
 }
 
-// withholder withholds its witnesses and all later events until it receives a witness that is lead rounds higher. With
-// a lead of 1, its vote arrives after the others. With 2, its witness is late, and only some members have it when they
-// receive the first witness of that higher round.
+// withholder withholds its witnesses and all later events until it receives a witness that is a set number of rounds (its lead) higher.
+// With a lead of 1, its vote arrives after the others. With 2, its witness is late, and only some members have it when they receive the
+// first witness of that higher round.
 type withholder struct {
 	lead  int64
 	half  bool           // withheld events are released to only half of the members

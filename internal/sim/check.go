@@ -24,7 +24,7 @@ type checker struct {
 	common        state                   // the state after applying all decided rounds
 	shadow        shadow
 	snapshotVotes map[uint64]*snapshotVotes // by round
-	rng           *rand.Rand                // chooses the snapshots from which shadow engines start
+	rng           *rand.Rand                // chooses the snapshots from which extra engines start for comparison; see shadow
 	latency       []time.Duration
 	longest       time.Duration // longest time under load between the first decisions of two consecutive rounds
 	at            int64         // when the last round was first decided
@@ -240,8 +240,8 @@ func (c *checker) learn(e *event.Event) *eventInfo {
 	return f
 }
 
-// acknowledge records that a correct member's event, whose time is stamp, descends from f and its ancestors. Stamp is 0 if
-// a new graph begins with transactions that were submitted before the member started.
+// acknowledge records that a correct member's event, created at the time given as stamp, descends from f and its ancestors. That time
+// is 0 if a new graph begins with transactions that were submitted before the member started.
 func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
 	stamp = max(stamp, 1)
 	stack := []*eventInfo{f}

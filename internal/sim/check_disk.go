@@ -11,7 +11,7 @@ import (
 // the last one that no fault can have removed.
 type expected struct {
 	written  []event.ID // events that must be in the log, except for those in removed segments
-	begun    []event.ID // events that may follow written in the log, all or only the first ones
+	begun    []event.ID // events that may follow those of the field written in the log, all or only the first ones
 	safe     int        // how many entries of written survive a power failure
 	kept     uint64     // number of the first segment that was not removed; 0: unknown
 	doubtful bool       // a sync has failed, so later syncs prove nothing
@@ -50,13 +50,13 @@ func (l *expected) corrupted(from int) {
 	l.kept = 0
 }
 
-// unsure moves the written records from the given index on to begun, because they may have been lost.
+// unsure moves the records from the given index on out of l.written into l.begun, because they may have been lost.
 func (l *expected) unsure(from int) {
 	l.begun = slices.Concat(l.written[from:], l.begun)
 	l.written = l.written[:from]
 }
 
-// reopened checks the contents of a log that was opened, and continues with them. From is the index at which the
+// reopened checks the contents of a log that was opened, and continues with them. The argument from is the index at which the
 // checkpoint's segment starts.
 func (l *expected) reopened(f *diskEvents, from int, oldest uint64) error {
 	wanted := slices.Concat(l.written[from:], l.begun)

@@ -143,7 +143,7 @@ func newShuffler(events []*event.Event, engine *consensus.Engine, rng *rand.Rand
 	return s
 }
 
-// enqueue adds each event to ready, waiting or early.
+// enqueue adds each event to s.ready, s.waiting or s.early.
 func (s *shuffler) enqueue(events []*event.Event) {
 	for _, e := range events {
 		if p := s.missing(e); p != nil {

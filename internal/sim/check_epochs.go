@@ -54,8 +54,8 @@ func (c *checker) leftOut(h *host) bool {
 	return !sealed && !slices.Contains(h.connected, true)
 }
 
-// extendPast appends a round that only such a left-out node decided to the previous epoch's history, so that the node's state can
-// be checked. Other nodes are not affected.
+// extendPast appends a round that only a node that missed the recovery (see leftOut) decided to the previous epoch's history, so that
+// the node's state can be checked. Other nodes are not affected.
 func (c *checker) extendPast(r *consensus.Round, digest event.ID) {
 	past, after := &c.past, newState(c.w.sc.Members)
 	if n := len(past.sequences); n > 0 {
@@ -94,8 +94,8 @@ func (c *checker) recordFork(creator int, first event.ID, second *event.Event) {
 	c.fail(NoBranch, "node %d made %v and %v, both its number %d", creator, first, second.ID(), second.Seq)
 }
 
-// beginEpoch moves the checker to the epoch that a node begins with this link. If another node began first, both epochs must be
-// the same.
+// beginEpoch moves the checker to the epoch that a node begins with this link (the signed proof of the epoch change). If another node
+// began first, both epochs must be the same.
 func (c *checker) beginEpoch(h *host, l *epoch.Link, base *driver.Snapshot) {
 	if c.number > h.number {
 		if c.links[h.number].Next() != l.Next() || c.base.Anchor() != base.Anchor() {

@@ -11,7 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// order compares a round that a node has decided with the common log, or appends it if it is new.
+// order compares a round that a node has decided with the common log (the order that all correct nodes must agree on), or appends it if
+// it is new.
 func (c *checker) order(l *nodeRecord, r *consensus.Round) {
 	digest := extended(l.digest, r)
 	one := c.historyOf(l.host)

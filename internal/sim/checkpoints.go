@@ -9,7 +9,7 @@ import (
 )
 
 // Nodes take checkpoints like the daemon does. When a checkpoint is due and a round with a snapshot is decided, the log
-// starts a new segment before the events of that Ready are written, so that the segment continues the snapshot. After
+// starts a new segment before the events of that driver.Ready are written, so that the segment continues the snapshot. After
 // the round was applied, the state is added. Some time later the checkpoint is committed in the steps of store.Commit.
 // The process may crash between any two steps and at each disk write.
 
@@ -121,8 +121,8 @@ func (c *checker) compares(h *host, round uint64) bool {
 	return (round/every+uint64(h.index))%max(1, compareEvery/every) == 0
 }
 
-// certified returns the anchor of a round, and whether enough members have voted for it: a supermajority, or f+1 after a
-// change of members.
+// certified returns the hash of a round's snapshot (its anchor), and whether enough members have voted for it: a supermajority, or f+1
+// after a change of members.
 func (c *checker) certified(round uint64) ([32]byte, bool) {
 	v := c.snapshotVotes[round]
 	if v == nil {

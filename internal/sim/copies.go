@@ -39,7 +39,7 @@ type RestoredBug int
 const (
 	NoRestoredBug RestoredBug = iota
 	BeginsAnyhow              // a node that lost events creates new ones in an epoch that has to end
-	KeepsItsState             // a node starts the next epoch with its own state instead of the sealed one
+	KeepsItsState             // a node starts the next epoch with its own state instead of the agreed one
 )
 
 // copyKinds generate scenarios with copies of disks. Random does not use them, because that would change the scenarios
@@ -155,7 +155,7 @@ const (
 	afterEvent // it has written an event that it has sent to nobody
 )
 
-// stopForCopy stops the node if it is to be copied now, and restarts it soon. The argument own says that it has just written own
+// stopForCopy stops the node if it is to be copied now, and restarts it soon. The argument says whether it has just written its own
 // events.
 func (h *host) stopForCopy(own bool) bool {
 	if h.leaving == 0 || h.leaving == afterEvent && !own {

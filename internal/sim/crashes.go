@@ -23,7 +23,7 @@ type Crashes struct {
 	SnapshotEvery uint64  // checkpoints are taken of rounds that are multiples of it; 0: none
 	CheckpointGap int64   // minimum time between two checkpoints
 	Apply         int64   // maximum time that applying a round takes
-	Kept          int     // number of ancient events kept for nodes that lag; 0: the default
+	Kept          int     // number of events too old to be ordered that are kept for nodes that lag; 0: the default
 	DiskBug       DiskBug // a known bug to plant in every node
 }
 
@@ -83,7 +83,7 @@ func (s *Scenario) cluster(r *rand.Rand) {
 }
 
 // restarts generates crashes at any moment. Disks are damaged one at a time, and only after everything that the node has sent
-// has reached the others. Otherwise the node would count as one of the f faulty members until its events are ancient.
+// has reached the others. Otherwise the node would count as one of the f faulty members until its events are too old to be ordered.
 func (s *Scenario) restarts(r *rand.Rand, fate Fate) {
 	s.cluster(r)
 	s.Fate = fate

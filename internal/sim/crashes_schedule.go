@@ -85,7 +85,7 @@ func (h *host) damageDisk(fate Fate) {
 	case PowerLost:
 		h.disk.stop(true)
 		if w := h.w; w.sc.SwitchBug == SwitchesUnsynced && w.before != nil && h.disk.round == w.first.round {
-			h.installInitialState(h.disk.state) // it reaches the end of the old graph again, and switches again
+			h.installInitialState(h.disk.state) // it replays the old graph and switches to the new member list again
 		}
 	case Wiped:
 		h.disk = h.newDisk()

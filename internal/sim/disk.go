@@ -200,7 +200,7 @@ func (d *disk) install(c checkpoint) error {
 	return err
 }
 
-// stop ends the process that uses the disk. If power is true, the machine also loses power.
+// stop ends the process that uses the disk. If the argument power is true, the machine also loses power.
 func (d *disk) stop(power bool) {
 	d.files.Restart(power)
 	d.late, d.held = nil, nil

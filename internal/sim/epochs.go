@@ -168,8 +168,8 @@ func (h *host) updateReport() (s event.RecoveryReport, concerned bool) {
 	return s, h.recovery.Concerned(now)
 }
 
-// endEpochLater ends the epoch if all members have sealed this node's state. It first leaves time for the node's own seal to
-// reach them.
+// endEpochLater ends the epoch if all members have sealed this node's state, that is, promised to begin the next epoch with it. It
+// first leaves time for the node's own seal to reach them.
 func (h *host) endEpochLater(told event.RecoveryReport) {
 	life := h.life
 	h.w.after(reportGap/2, func() {
@@ -253,7 +253,8 @@ func (h *host) askAll(s event.RecoveryReport) {
 	}
 }
 
-// request exchanges reports with one peer. A peer in a later epoch answers with the links to it.
+// request exchanges reports with one peer. A peer in a later epoch answers with the signed proofs (links) of the epoch changes that
+// lead to it.
 func (h *host) request(peer *host, s event.RecoveryReport) {
 	w, number, life, peerLife := h.w, h.number, h.life, peer.life
 	w.net.carry(h.index, peer.index, func() {
@@ -273,7 +274,7 @@ func (h *host) request(peer *host, s event.RecoveryReport) {
 	})
 }
 
-// answer answers a peer's report. Number is the peer's epoch.
+// answer answers a peer's report. The argument number is the peer's epoch.
 func (h *host) answer(number uint64, s *event.RecoveryReport) (links []epoch.Link, own *event.RecoveryReport) {
 	if number < h.number {
 		return h.notes.Links[number:], nil

@@ -10,7 +10,7 @@ import (
 const (
 	// loadTime bounds, in virtual ns, how long a run may take to decide its rounds under load.
 	loadTime = 300e9
-	// drainRounds is the K of the liveness invariant: every submitted transaction is ordered within this many rounds after the
+	// drainRounds is the bound in the liveness invariant: every submitted transaction is ordered within this many rounds after the
 	// last fault. The limit leaves time for an event to become stale in a partition, and for its transactions' second
 	// attempt.
 	drainRounds = 80
@@ -65,7 +65,7 @@ func (w *World) drain(round uint64, deadline int64) {
 }
 
 // drained reports whether all events of correct nodes are ordered. An event that a faulty member sent to a single node
-// may stay there until it is ancient.
+// may stay there until it is too old to be ordered.
 func (w *World) drained() bool {
 	for _, l := range w.check.logs {
 		if l.host.returns || l.host.away || w.before != nil && l.host.lacksState() {

@@ -46,7 +46,7 @@ type host struct {
 	switchState
 }
 
-// populate creates the hosts or the puppet of a member.
+// populate creates the hosts of a member, or its puppet (a Byzantine member without a driver).
 func (w *World) populate(index int) {
 	m := &w.members[index]
 	switch {

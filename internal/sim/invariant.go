@@ -192,7 +192,7 @@ func (l elections) note(round uint64, candidate event.ID, distance int64) {
 	}
 }
 
-// distances returns the number of rounds by the distance of the vote that decided their last candidate.
+// distances returns the number of rounds by how many rounds later the vote was cast that decided their last candidate.
 func (l elections) distances() []int {
 	var count []int
 	for _, candidates := range l {

@@ -92,7 +92,7 @@ func newLinks(sc *Scenario) [][]link {
 }
 
 // enqueue adds a message of the given size to the link's queue. Rate is the link's speed in bytes per second. If the queue would
-// grow beyond room (in bytes), the whole queue is dropped and enqueue returns false.
+// grow beyond the number of bytes given as room, the whole queue is dropped and enqueue returns false.
 func (l *link) enqueue(now, rate int64, room, size int) (*packet, bool) {
 	for len(l.queue) > 0 && l.queue[0].departs <= now {
 		l.queued -= l.queue[0].size

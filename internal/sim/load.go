@@ -43,7 +43,7 @@ func (h *host) submitOne() {
 type source struct {
 	host     *host
 	calls    []call   // indexed by transaction.client
-	queue    []uint64 // indices of the calls submitted in this incarnation, in order
+	queue    []uint64 // indices of the calls submitted in this run of the node (incarnation), in order
 	next     int      // index in queue of the next call to put into an event
 	tag      uint64   // this incarnation, 0 before its first event with payload
 	commands [][]byte // membership commands that wait for an event

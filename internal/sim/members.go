@@ -80,8 +80,8 @@ type machine struct {
 	keeps   *World // if it was removed: the next world, whose initial state it still serves
 }
 
-// pollCommand is a command for the membership poll: an approval, or a new member's confirmation that it is ready. A transaction
-// holds only the command's index, because signatures are random and runs must be repeatable.
+// pollCommand is a command for the vote on the next member list (membership.Poll): an approval, or a new member's confirmation that it
+// is ready. A transaction holds only the command's index, because signatures are random and runs must be repeatable.
 type pollCommand func(p *membership.Poll, member int, now int64) *membership.Poll
 
 // pollCommandSize is the length of a transaction with such an index. No other transaction has this length.
@@ -121,7 +121,7 @@ func (w *World) newMachine() *machine {
 }
 
 // operate makes the operators approve their planned list until it is decided. Now and then one of them withdraws an approval,
-// or approves for too short a time. Liars approve that list, or one that contains only themselves.
+// or approves for too short a time. Byzantine members (liars) approve that list, or one that contains only themselves.
 func (w *World) operate() {
 	if w.next != nil || w.sc.Switches == 0 {
 		return

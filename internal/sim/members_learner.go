@@ -86,7 +86,8 @@ func (l *learner) follow(from *nodeRecord) {
 	l.driver.Advance()
 }
 
-// confirmReady makes a member submit the new member's confirmation that it is ready, unless the poll has it already.
+// confirmReady makes a member submit the new member's confirmation that it is ready, unless the vote on the next member list has
+// recorded it already.
 func (l *learner) confirmReady(m *machine, to *host) {
 	w := to.w
 	number := w.plan.Members[w.plan.Find(&m.key.PublicKey)].Number

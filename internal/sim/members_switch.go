@@ -14,7 +14,7 @@ type switchState struct {
 	end     *membership.Change   // the membership change that its own state leads to; set once the log is synced
 	votes   map[int]event.Vote   // votes for the end of the graph, by slot
 	shown   []*membership.Change // verified changes from the first list on, if they go beyond the current list
-	tries   int                  // attempts to reach the end of the graph since shown was set
+	tries   int                  // attempts to reach the end of the graph since the field shown was set
 	carried bool                 // it has switched from the previous graph without a restart
 }
 
@@ -135,8 +135,8 @@ func (h *host) askMembers() {
 	}
 }
 
-// askLiar simulates a liar's answer: none, a valid vote that it may hide from others, or a forged link that has only liars'
-// votes.
+// askLiar simulates the answer of a Byzantine member (a liar): none, a valid vote that it may hide from others, or a forged link that
+// has only liars' votes.
 func (h *host) askLiar(slot int) {
 	w := h.w
 	switch end, _ := w.check.common.end(); w.rng.IntN(8) {
@@ -149,7 +149,7 @@ func (h *host) askLiar(slot int) {
 	}
 }
 
-// move moves a machine to the world that the links lead to. It brings the final state of the previous graph, or, if ended is
+// move moves a machine to the world that the links lead to. It brings the final state of the previous graph, or, if the argument ended is
 // nil, restarts without state.
 func (m *machine) move(w *World, links []*membership.Change, ended *state) {
 	for w.listIndex() < len(links) {

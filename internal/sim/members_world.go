@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// initMembers creates the member list and the machines of the first world. It must run before the hosts are created.
+// initMembers creates the member list and the machines of the first world (each member list runs in a World of its own). It must run
+// before the hosts are created.
 func (w *World) initMembers() {
 	if w.sc.Switches == 0 {
 		return
@@ -55,8 +56,8 @@ func (s *state) nextInitial(to *World) state {
 	return next
 }
 
-// startNextWorld creates the world of the next list when the first node has decided the last round. Liars may enter it at once;
-// correct nodes need the proof of the change.
+// startNextWorld creates the world of the next list when the first node has decided the last round. Byzantine members (liars) may enter
+// it at once; correct nodes need the proof of the change.
 func (w *World) startNextWorld() {
 	end, base := w.check.common.end()
 	if end.List != w.plan {

@@ -213,7 +213,7 @@ func (w *World) tellLost(from, to int) {
 	}
 }
 
-// deliver gives a message about the graph of an epoch to the member's host or puppet.
+// deliver gives a message about the graph of an epoch to the member's host, or to its puppet (a Byzantine member without a driver).
 func (w *World) deliver(from, to int, epoch uint64, m *event.Message) {
 	w.addToTrace('d', from, to, nil)
 	w.watchMessage(from, to, m)

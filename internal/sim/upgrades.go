@@ -100,7 +100,7 @@ func (h *host) resetProgram() {
 	}
 }
 
-// scheduleLevelChecks makes a node ask the others now and then which levels they support, and propose a rise when all do.
+// scheduleLevelChecks makes a node ask the others now and then which levels they support, and propose the next level when all do.
 func (w *World) scheduleLevelChecks(h *host, r *rand.Rand) {
 	w.after(r.Int64N(10*w.sc.Delay), func() {
 		if w.ended {
@@ -166,7 +166,7 @@ func (h *host) promise(next uint64) *event.LevelPromise {
 	return &event.LevelPromise{Creator: h.index, Level: next, Time: p.promisedAt}
 }
 
-// release allows the old program to start again after the node's promise has expired.
+// release allows the old program to start again after the node's promise to support the next level has expired.
 func (h *host) release() {
 	if p := &h.program; p.minLevel > h.state.level && h.state.time > p.promisedAt+level.Lifetime {
 		p.minLevel = h.state.level

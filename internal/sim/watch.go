@@ -38,7 +38,7 @@ func (w *World) say(format string, args ...any) {
 	}
 }
 
-// name returns an event's display name. For a liar, who may reuse sequence numbers, it includes a part of the ID.
+// name returns an event's display name. For a Byzantine member, which may reuse sequence numbers, it includes a part of the ID.
 func (w *World) name(e *event.Event) string {
 	if e.Creator < w.sc.liars() {
 		return fmt.Sprintf("%s~%.4s", picture.EventName(e), e.ID())

@@ -39,7 +39,7 @@ type Result struct {
 	Steps   int             // messages delivered, ticks and so on
 	Elapsed time.Duration   // in virtual time
 	Longest time.Duration   // longest time under load without a decided round
-	Decided []int           // number of rounds by the distance of the vote that decided the last candidate
+	Decided []int           // number of rounds by how many rounds later their election ended
 	Latency []time.Duration // for each transaction and correct node: from submission until the node has ordered it
 	Trace   [sha256.Size]byte
 }
