@@ -17,7 +17,7 @@ type row struct {
 	events      int
 	virtual     time.Duration
 	took        time.Duration // wall time, including any wait for a processor
-	decided     []int         // number of rounds, by the distance of the vote that decided their last candidate
+	decided     []int         // number of rounds, by how many rounds later their election ended
 	failures    int
 }
 

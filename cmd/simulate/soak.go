@@ -14,7 +14,7 @@ import (
 const (
 	// smallMembers is the largest cluster size that counts as small. With -minutes, nine in ten runs are small.
 	smallMembers = 7
-	// traceEvery is the interval, in runs, at which a run is repeated to compare the two traces.
+	// traceEvery is the interval, in runs, at which a run is repeated to check that both runs take the same steps.
 	traceEvery = 50
 	// shrinkEach is how many failures of one kind and invariant are simplified with sim.Shrink.
 	shrinkEach = 2
