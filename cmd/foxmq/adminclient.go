@@ -27,7 +27,7 @@ type adminClient struct {
 	local   bool // addr comes from the configuration of the node on this machine
 	timeout time.Duration
 
-	found    atomic.Value // the token in the node's data directory, once the node has asked for it
+	found    atomic.Value // the token read from the node's data directory, once the node has demanded one
 	localTLS atomic.Bool  // the node on this machine turned out to require TLS
 	warned   atomic.Bool  // the warning about a token in clear text was printed
 }

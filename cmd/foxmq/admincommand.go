@@ -30,14 +30,14 @@ func (a adminAccess) client(addr string) *adminClient {
 	return &adminClient{adminAccess: a, addr: addr}
 }
 
-// localClient returns a client for the node on this machine that has that configuration directory.
+// localClient returns a client for the node on this machine whose configuration directory is dir.
 func (a adminAccess) localClient(dir string) *adminClient {
 	c := a.client(localAdmin(dir))
 	c.local = true
 	return c
 }
 
-// localAdmin returns the address of the admin listener of the node on this machine, which has that configuration directory.
+// localAdmin returns the address of the admin listener of the node on this machine whose configuration directory is dir.
 func localAdmin(dir string) string {
 	if addr := config.Lookup(os.Getenv, dir, "admin-addr"); addr != "" {
 		return addr
@@ -114,7 +114,7 @@ func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
 	return cmd
 }
 
-// newListCommand completes a command that gets a list from a node, and prints it with write or, with --json, as the node sent it.
+// newListCommand completes a command that gets a list from a node. It prints the list with the function write or, with --json, as sent.
 // A path that ends in "?NAME=" takes the command's optional argument as that parameter.
 func newListCommand[T any](cmd *cobra.Command, path, jsonHelp string, write func(*cobra.Command, *T) error) *cobra.Command {
 	asJSON := cmd.Flags().Bool("json", false, jsonHelp)

@@ -65,7 +65,7 @@ func writeNew(path string, write func(to io.Writer) error) error {
 	return files.WriteStream(path, 0o600, write)
 }
 
-// saveBackup downloads a backup from a node into to, and describes it on said.
+// saveBackup downloads a backup from a node into the writer "to", and prints a description of it to the writer "said".
 func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, said io.Writer) error {
 	ctx, stop := interruptible(cmd.Context())
 	defer stop()
@@ -141,7 +141,8 @@ func describeHistory(w io.Writer, c *history.Contents) {
 	}
 }
 
-// describeBacklogs prints for each bridge whether the history has its backlog. If not, consequence is appended to the line.
+// describeBacklogs prints for each bridge whether the history has the messages that the bridge has yet to send. If some are missing, the
+// text in consequence is appended to the line.
 func describeBacklogs(w io.Writer, c *history.Contents, consequence string) {
 	for _, b := range c.Bridges.All {
 		if !b.Sends || b.Position > c.Index {

@@ -82,7 +82,7 @@ func writeBans(cmd *cobra.Command, list *admin.BanList) error {
 	return t.Flush()
 }
 
-// banEnd returns the time at which a ban ends, or the text never if the ban is permanent.
+// banEnd returns the time at which a ban ends, or the argument "never" if the ban is permanent.
 func banEnd(b *admin.Ban, never string) string {
 	if b.Until.IsZero() {
 		return never

@@ -107,7 +107,7 @@ func (b *benchmark) run(ctx context.Context) error {
 	return errors.Join(err, report.Write(b.out, b.markdown))
 }
 
-// measureIdle measures the cluster of four without clients, if it is among the targets.
+// measureIdle measures the four-node cluster while it has no clients, if that cluster is among the targets.
 func (b *benchmark) measureIdle(ctx context.Context, targets []bench.Target, report *bench.Report) error {
 	i := slices.IndexFunc(targets, func(t bench.Target) bool { return t.Name == targetFour })
 	if i < 0 || b.idle == 0 {

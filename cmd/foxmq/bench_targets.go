@@ -146,7 +146,7 @@ func waitListening(ctx context.Context, addr string) error {
 	}
 }
 
-// processGroup holds the processes of one target: their temporary directory, the group that waits for them, and their output.
+// processGroup holds what the processes of one measured broker share: a temporary directory, a group that waits for them, and their output.
 type processGroup struct {
 	dir    string
 	group  *errgroup.Group

@@ -33,8 +33,8 @@ func newBridgeRefused() *cobra.Command {
 		}))
 }
 
-// newRefusedChange returns a command that acts on one refused message or on all. run gets name and id as escaped path segments with a
-// leading slash. With --all, id is empty.
+// newRefusedChange returns a command that acts on one or all of the messages that a bridge's remote system has refused. The function run
+// gets the bridge's name and the message's id as escaped path segments with a leading slash. With --all, id is empty.
 func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, name, id string) error) *cobra.Command {
 	var all bool
 	cmd := newAdminCommand(&cobra.Command{Use: verb + " NAME [ID]", Short: short, Args: arguments(1, 2)},

@@ -35,7 +35,7 @@ type dev struct {
 	mqttPort, adminPort, clusterPort int           // of the first node; the others have the next ones
 	mqttHost, adminHost              string        // "": loopback
 	listeners                        []devListener // the optional ones that are switched on
-	settings                         []string      // variables for all nodes
+	settings                         []string      // environment variables for all nodes
 	adminTLS, needsLogin             bool
 	hasToken                         bool // the settings give the admin token
 	logFormat                        string
@@ -90,7 +90,7 @@ func newDev() *cobra.Command {
 	return cmd
 }
 
-// run runs the cluster until ctx ends or a node stops. Only the latter is an error.
+// run runs the cluster until ctx ends or a node stops. Only a node that stops is an error.
 func (d *dev) run(ctx context.Context) (err error) {
 	nodes, err := d.plan()
 	if err != nil {

@@ -56,7 +56,7 @@ func newDevSettings() *devSettings {
 	return s
 }
 
-// apply completes the settings from the environment and stores them in d. typed has all flags of the command line.
+// apply completes the settings from the environment and stores them in d. The flag set "typed" has all flags of the command line.
 func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 	ignored, err := s.rejectUnsupported(d, typed)
 	if err != nil {
@@ -98,8 +98,8 @@ func (s *devSettings) apply(d *dev, typed *pflag.FlagSet) error {
 	return nil
 }
 
-// rejectUnsupported returns an error if a flag was given that foxmq dev cannot take. If such a setting is a variable, it only warns and returns the
-// name, since the variable may be meant for a foxmq run in the same shell.
+// rejectUnsupported returns an error if a flag was given that foxmq dev cannot take. If such a setting comes from an environment variable,
+// it only warns and returns the variable's name, since the variable may be meant for a foxmq run in the same shell.
 func (s *devSettings) rejectUnsupported(d *dev, typed *pflag.FlagSet) (ignored []string, err error) {
 	reasons := maps.Clone(notForDev)
 	for _, flag := range forOneNode {

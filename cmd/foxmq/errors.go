@@ -25,10 +25,10 @@ type exitError struct {
 
 func (e *exitError) Unwrap() error { return e.error }
 
-// unchecked marks the reason why a check could not be made.
+// unchecked wraps the error that prevented a check, so that the program exits with the code exitUnchecked.
 func unchecked(err error) error { return &exitError{err, exitUnchecked} }
 
-// arguments returns a check that a command has between least and most arguments.
+// arguments returns a check that a command's number of arguments is in the range [least, most].
 func arguments(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {

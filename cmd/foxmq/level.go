@@ -43,7 +43,7 @@ func newLevel() *cobra.Command {
 	return cmd
 }
 
-// describeLevel returns one line with a node's level, and what the next level waits for.
+// describeLevel returns one line with a node's machine level, and what must happen before the cluster moves to the next level.
 func describeLevel(s *node.LevelStatus) string {
 	text := fmt.Sprintf("machine level %d", s.Level)
 	switch {

@@ -103,7 +103,7 @@ func (a admins) each(f func(i int, node *adminClient) error) []error {
 	return errs
 }
 
-// sendApproval sets or withdraws the approval of all nodes.
+// sendApproval has all nodes give or withdraw their approval of a change of members.
 func (a admins) sendApproval(ctx context.Context, method string, body any) error {
 	return errors.Join(a.each(func(_ int, node *adminClient) error {
 		return node.call(ctx, method, "/v1/members/approval", body, nil)
@@ -224,7 +224,8 @@ func writeChanges(w io.Writer, s *membership.Status) {
 	}
 }
 
-// writeLists prints the member list and open changes of the most up-to-date node. It omits an unchanged founding list.
+// writeLists prints the member list and pending changes of the most up-to-date node. It omits the cluster's first list if that is
+// unchanged.
 func writeLists(w io.Writer, answers []answer) {
 	s := slices.MaxFunc(answers, func(a, b answer) int { return cmp.Compare(a.status.Node.Index, b.status.Node.Index) }).status.Node.List
 	if s.Number > 1 {

@@ -27,8 +27,8 @@ const (
 	membersEvery = 50 * time.Millisecond
 )
 
-// poll polls the nodes' member list until pending returns "" or the time is over, and returns the last list. Any other result of
-// pending says what it waits for, and is shown on a terminal.
+// poll fetches the member list from the nodes until the function pending returns "" or the time is over, and returns the last list. Any
+// other result of that function says what the command is waiting for, and is shown on a terminal.
 func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*admin.MemberList) string) (seen *admin.MemberList, _ error) {
 	var shown atomic.Value
 	shown.Store("")
@@ -51,8 +51,8 @@ func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*adm
 	return seen, err
 }
 
-// refreshConnected marks as connected only the members that answer one of the nodes now. A member that has just crashed or hung still looks
-// connected for some seconds. If no node answers, seen stays as it is.
+// refreshConnected updates the list "seen", so that only members that answer one of the nodes now are marked as connected. A member that
+// has just crashed or hung still looks connected for some seconds. If no node answers, the list stays as it is.
 func (a admins) refreshConnected(ctx context.Context, seen *admin.MemberList) {
 	type nodes struct{ Data []struct{ Node int } }
 	answers, _, _ := gather[nodes](ctx, a, "/v1/nodes")
@@ -98,7 +98,7 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
 		return nil, hint.With(errors.New("not confirmed; nothing was changed"), "answer y, or give --yes")
 	}
-	return c.check(cmd, present, next) // the answer may have taken long
+	return c.check(cmd, present, next) // checked again, because members may have failed while the user was answering
 }
 
 // check assesses a change. It fails if the change would lose the quorum, except with --force or --dry-run.
@@ -118,8 +118,8 @@ func (c *change) check(cmd *cobra.Command, present *presentList, next *membershi
 	return o, cmp.Or(err, refused)
 }
 
-// approve has the nodes approve an address book, and prints the result. Without --wait it waits only for a change that is already
-// decided, because a script may start the newcomers after this command.
+// approve has the nodes approve an address book, and prints the result. Without --wait it waits for the new list only if the members' vote
+// on it is already decided, because a script may start the new members only after this command.
 func (c *change) approve(cmd *cobra.Command, present *presentList, book *addressbook.Book, path string) error {
 	text, err := book.Text()
 	if err != nil {

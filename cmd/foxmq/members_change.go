@@ -37,7 +37,7 @@ arguments. Then a newcomer needs only the address book. Otherwise the private ke
 // change holds the arguments and flags of a command that changes the members.
 type change struct {
 	leave []int
-	join  []membership.Member // without keys; with a negative number if they replace nobody
+	join  []membership.Member // the new members, without keys; Number is negative for one that replaces nobody
 
 	dryRun, force, yes bool
 	approvalTTL, wait  time.Duration
@@ -119,7 +119,7 @@ func parseMember(text string) (int, error) {
 	return int(number), nil
 }
 
-// command returns a command that calls take with each argument, and then proposes the change.
+// command returns a command that calls the function "take" with each argument, and then proposes the change.
 func (c *change) command(use, short string, joins bool, take func(arg string) error) *cobra.Command {
 	cmd := newMembersCommand(&cobra.Command{Use: use, Short: short, Long: short + ".\n\n" + changeLong, Args: arguments(1, event.MaxMembers)},
 		func(cmd *cobra.Command, nodes admins, args []string) error {

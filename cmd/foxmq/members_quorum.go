@@ -22,7 +22,7 @@ type quorumForecast struct {
 	spare                 int   // how many members can stop while the present list keeps its quorum; negative: it has none
 
 	available     int  // members of the next list that can run while no present member stops
-	staleApproval bool // a member has approved and is no longer active, but its approval still counts it as available
+	staleApproval bool // a member approved the change and then became inactive; its approval still counts for the next list
 }
 
 // newQuorumForecast assesses a change from one node's view of the members.

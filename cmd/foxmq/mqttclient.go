@@ -16,8 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// withConnection adds the connection flags of an MQTT client to cmd, and makes it call work. work gets the arguments without those that
-// belong to -D (--property) flags. An interruption or a closed output pipe is not an error.
+// withConnection adds the connection flags of an MQTT client to cmd, and makes cmd call the function "work". That function gets the
+// arguments without those that belong to -D (--property) flags. An interruption or a closed output pipe is not an error.
 func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Context, *cobra.Command, []string) error) *cobra.Command {
 	c.Bind(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

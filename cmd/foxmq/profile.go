@@ -13,7 +13,7 @@ import (
 	"strconv"
 )
 
-// The program of make bench OF=profile serves Go's profiles on the Unix socket $PPROF_DIR/PID. Other builds do not have this file.
+// The program built by "make bench OF=profile" serves Go's profiles on the Unix socket $PPROF_DIR/PID. Other builds omit this file.
 func init() {
 	dir := os.Getenv("PPROF_DIR")
 	if dir == "" {

@@ -25,7 +25,7 @@ func isTerminal(stream any) bool {
 // progressEvery is how often progress is shown.
 const progressEvery = 250 * time.Millisecond
 
-// withProgress runs work. If w is a terminal, it meanwhile shows text in one line that it keeps updating.
+// withProgress calls work(). If w is a terminal, it meanwhile shows the result of text() in one line that it keeps updating.
 func withProgress(w io.Writer, text func() string, work func() error) error {
 	if !isTerminal(w) {
 		return work()

@@ -28,7 +28,7 @@ func newQueueList() *cobra.Command {
 		})
 }
 
-// writeQueues writes a table. It has the column AT LIMIT only if some queue is set to refuse.
+// writeQueues writes a table of queues. It has the column AT LIMIT only if some queue is set to refuse messages when it is full.
 func writeQueues(w io.Writer, list []admin.Queue) error {
 	someRefuse := slices.ContainsFunc(list, func(q admin.Queue) bool { return q.AtLimit == replica.RefuseNew.String() })
 	lastCell := func(atLimit string) string {

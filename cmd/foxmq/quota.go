@@ -30,7 +30,7 @@ func newQuotaList() *cobra.Command {
 		})
 }
 
-// writeAccounts writes a row for each pool of which a user holds something or has a quota.
+// writeAccounts writes a row for each user and pool (a resource that quotas limit), if the user uses some of it or has a quota for it.
 func writeAccounts(w io.Writer, list *admin.AccountList) error {
 	t := newTable(w, "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE")
 	for _, a := range slices.Concat(list.Accounts, list.NodeAccounts) {
@@ -51,7 +51,7 @@ func writeAccounts(w io.Writer, list *admin.AccountList) error {
 	return t.Flush()
 }
 
-// quotaHelp says what each pool counts.
+// quotaHelp says what is counted in each pool, that is, in each resource that a quota can limit.
 var quotaHelp = map[string]string{
 	"connections":        "connections to all nodes",
 	"sessions":           "persistent sessions",
@@ -84,7 +84,7 @@ func newQuotaRemove() *cobra.Command {
 	return newQuotaChange("remove", "Remove all quotas of a user", func(*cobra.Command, admin.Pool) (string, bool) { return "none", true })
 }
 
-// newQuotaChange returns a command that sets the quota of each pool for which wanted returns a value.
+// newQuotaChange returns a command that sets the quota of each pool for which the function "wanted" returns a value.
 func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool)) *cobra.Command {
 	change := admin.QuotaChange{Quota: map[string]int64{}}
 	cmd := newAdminCommand(&cobra.Command{

@@ -89,7 +89,7 @@ func checkBackup(cmd *cobra.Command, b *backup.File) error {
 	describeSaved(cmd.ErrOrStderr(), b.History)
 	t := newTable(out, "NODE\tADDRESS\tKEY")
 	list := b.List
-	if list.Number == 1 { // the first list has no addresses, but the founding book has
+	if list.Number == 1 { // the first member list has no addresses, but the address book that the cluster was founded with has them
 		list = identity.ListOf(b.Founding)
 	}
 	for _, m := range list.Members {
@@ -135,7 +135,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bo
 }
 
 // startsNewCluster reports whether the backup comes from another cluster, so that this node starts a new cluster from it. That requires
-// --new-cluster (asked), unless both are single nodes.
+// --new-cluster (the parameter "asked"), unless this node and the backup's source are both single nodes.
 func startsNewCluster(id *identity.Identity, b *backup.File, asked bool) (bool, error) {
 	same := id.Founding.Hash() == b.Founding.Hash() || !id.Alone && id.Learn(b.Founding) == nil
 	switch present, _ := id.Expected(); {

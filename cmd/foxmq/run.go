@@ -143,8 +143,8 @@ func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// untilEnd returns a context that is cancelled when r ends. A node of foxmq dev stops this way, because its input pipe closes however
-// the parent ends. The goroutine runs until r ends.
+// untilEnd returns a context that is cancelled when r ends. A node of foxmq dev stops this way, because its input pipe closes no matter how
+// the parent process ends. The goroutine that reads r runs until r ends.
 func untilEnd(ctx context.Context, r io.Reader) context.Context {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {

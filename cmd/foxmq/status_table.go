@@ -65,7 +65,7 @@ func writeAlone(w io.Writer, answers []answer) {
 	}
 }
 
-// writeLevels prints, for each node that supports a higher machine level than it is at, what the rise waits for.
+// writeLevels prints, for each node that supports a higher machine level than it is at, what must happen before the upgrade.
 func writeLevels(w io.Writer, answers []answer) {
 	for _, a := range answers {
 		if s := &a.status.Node.Level; a.err == nil && s.Speaks > s.Level {

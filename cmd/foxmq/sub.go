@@ -116,7 +116,7 @@ func (s *subscription) feed(args []string) (client.Feed, error) {
 	}
 	for _, filter := range all {
 		one := mqtt.Subscription{Filter: filter, QoS: byte(s.QoS), RetainAsPublished: s.AsPublished}
-		if topic.IsQueue(filter) { // at QoS 0, what is prefetched but not printed would be lost
+		if topic.IsQueue(filter) { // at QoS 0, queue messages that were received but not yet printed would be lost
 			one.QoS = max(one.QoS, 1)
 		}
 		if s.NoRetained {

@@ -100,8 +100,8 @@ func (t *tracing) run() error {
 	return cmp.Or(err, deleteErr)
 }
 
-// show prints the messages that have no new steps since the previous call. If last is set, it prints all. A message that gets more steps
-// later is printed again.
+// show prints the traced messages that have no new steps since the previous call, or all of them if the parameter "last" is true. A message
+// that gets more steps later is printed again.
 func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
 	var log trace.Log
 	answer, err := t.node.ask(ctx, http.MethodGet, "/v1/traces/"+t.spec.Name, nil)

@@ -21,7 +21,8 @@ import (
 // clusterFlags are valid only with --cluster.
 var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash"}
 
-// orCluster adds --cluster to a command that edits users.toml. With that flag the command runs ask instead, and rejects fileFlags.
+// orCluster adds --cluster to a command that edits users.toml. With that flag the command calls the function "ask" instead, and rejects the
+// flags named in fileFlags.
 func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Command {
 	edit := cmd.RunE
 	newAdminCommand(cmd, ask)
@@ -43,7 +44,7 @@ func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Co
 	return cmd
 }
 
-// addClusterUser returns the body of user add --cluster. The hash may be "".
+// addClusterUser returns the function that runs "user add --cluster". hash points to the value of --hash, which may be "".
 func addClusterUser(hash *string) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
 		name, made, err := nameAndHash(cmd, args, *hash, users.CheckNewName)
@@ -54,7 +55,7 @@ func addClusterUser(hash *string) adminFunc {
 	}
 }
 
-// changeClusterPassword returns the body of user passwd --cluster.
+// changeClusterPassword returns the function that runs "user passwd --cluster".
 func changeClusterPassword(hash *string) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
 		name, made, err := nameAndHash(cmd, args, *hash, users.CheckName)
@@ -70,8 +71,8 @@ func hashFlag(cmd *cobra.Command, hash *string) {
 	cmd.Flags().StringVar(hash, "hash", "", "with --cluster, `HASH` of the password, as other programs made it: bcrypt, PBKDF2, Mosquitto's")
 }
 
-// nameAndHash returns the user name from args and a password hash. That is hash if it is not empty. Otherwise it hashes the password from
-// args, or asks for one.
+// nameAndHash returns the user name from args and a password hash. It returns the argument "hash" if that is not empty. Otherwise it hashes
+// the password from args, or prompts for one.
 func nameAndHash(cmd *cobra.Command, args []string, hash string, check func(string) error) (name, made string, err error) {
 	if hash == "" {
 		name, password, err := credentials(newConsole(cmd), args, check)
@@ -134,7 +135,7 @@ func removeClusterUser(cmd *cobra.Command, node *adminClient, args []string) err
 	return nil
 }
 
-// listClusterUsers returns the body of user list --cluster.
+// listClusterUsers returns the function that runs "user list --cluster".
 func listClusterUsers(asJSON *bool) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		all, err := clusterUsers(cmd.Context(), node)

@@ -113,7 +113,7 @@ func describePermissions(u *admin.User) (string, error) {
 	return strings.Join(texts, ", "), nil
 }
 
-// errNo makes foxmq user may exit with 1. It has no text, because the answer has been printed already.
+// errNo makes the command "foxmq user may" exit with 1. It has no text, because the answer has been printed already.
 var errNo = errors.New("")
 
 func newUserMay() *cobra.Command {

@@ -45,8 +45,8 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// orOnCluster returns the body of a command with --cluster. With --names-file it adds many users. Otherwise it calls withHash, and with
-// --generate-secret it first stores the hash of a new secret in hash.
+// orOnCluster returns the function that a command runs with --cluster. With --names-file that function adds many users. Otherwise it calls
+// withHash; with --generate-secret it first stores the hash of a new secret in *hash, and afterwards prints the secret.
 func (f *secretFlags) orOnCluster(hash *string, withHash adminFunc) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
 		switch err := f.check(cmd, args); {
@@ -176,8 +176,8 @@ func addDevicesToFile(cmd *cobra.Command, namesFile, path string, truncate bool)
 	return nil
 }
 
-// addDevicesToCluster prints each secret when the cluster has its user. After an error it sends no more requests, but waits for
-// those under way, whose secrets would otherwise be lost.
+// addDevicesToCluster adds a user with a new secret for each name, and prints the secret once the cluster has stored the user. After an
+// error it sends no more requests, but waits for those under way, whose secrets would otherwise be lost.
 func addDevicesToCluster(cmd *cobra.Command, node *adminClient, namesFile string) error {
 	names, err := readNames(cmd, namesFile)
 	if err != nil {
