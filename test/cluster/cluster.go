@@ -200,7 +200,7 @@ func (c *Cluster) StartDouble(of int) int {
 	return i
 }
 
-// addDoors gives a node the listeners of Config.Doors.
+// addDoors gives a node the extra listeners that Config.Doors asks for: TLS, QUIC and a Unix socket.
 func (c *Cluster) addDoors(node *Node, i int) {
 	c.t.Helper()
 	ports := kit.FreePorts(c.t, 2, "tcp")

@@ -110,9 +110,9 @@ func (c *Cluster) copy(to, from string) {
 }
 
 const (
-	// floodMiB is more than nodes keep of their log for lagging peers.
+	// floodMiB is how many MiB Flood publishes: more than nodes keep of their log for lagging peers.
 	floodMiB = 80
-	// ancientRounds is more rounds than consensus needs an event for. After that, nodes may drop the event.
+	// ancientRounds is a number of rounds after which an event no longer matters to consensus, so that nodes may drop it.
 	ancientRounds = 40
 )
 

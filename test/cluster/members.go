@@ -21,8 +21,8 @@ func (c *Cluster) Present() (nodes []int) {
 	return nodes
 }
 
-// Spares returns the first count nodes that are not members, and their addresses. The cluster gives newcomers the lowest free member
-// numbers too, so the numbers match.
+// Spares returns the first nodes that are not members, as many as asked for, and their addresses. The cluster gives new members the lowest
+// free member numbers, so each of these nodes gets its index in Nodes as its member number.
 func (c *Cluster) Spares(count int) (nodes []int, addrs []string) {
 	for i, n := range c.Nodes {
 		if n.spare && len(nodes) < count {

@@ -143,7 +143,7 @@ func (w *Network) enqueue(from, to int, p parcel) {
 	}
 }
 
-// drain sends the datagrams of a link's line when they are due, until it is empty.
+// drain sends the datagrams queued in link.line when they are due, until none is left.
 func (w *Network) drain(from, to int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

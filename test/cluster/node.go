@@ -37,7 +37,7 @@ type Node struct {
 	program Program
 	args    []string // for every program
 	log     string   // file with the output of all its processes
-	earlier int      // lines of it before the last start
+	earlier int      // number of lines in that file before the last start
 	cmd     *exec.Cmd
 	done    chan struct{} // closed while there is no process
 }

@@ -33,8 +33,8 @@ type Server struct {
 	process *os.Process
 }
 
-// newServer returns a server with an address, a certificate and a directory, none of which it uses yet. It skips the test if the program,
-// a pattern for its path, is not installed.
+// newServer returns a server that is not started yet, with an address, a certificate and a directory. The parameter "program" is a glob
+// pattern for the path of the server's binary; the test is skipped if nothing matches.
 func newServer(t testing.TB, program string) (*Server, string) {
 	t.Helper()
 	found, err := filepath.Glob(program)

@@ -40,7 +40,7 @@ func differs(a, b string) int {
 	return len(strings.Split(a, "\n"))
 }
 
-// from returns up to 20 lines of a text, starting at line index at.
+// from returns up to 20 lines of a text, starting at the given line index.
 func from(text string, at int) string {
 	lines := strings.Split(text, "\n")
 	return strings.Join(lines[min(at, len(lines)):min(at+20, len(lines))], "\n")

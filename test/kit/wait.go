@@ -11,7 +11,7 @@ import (
 // Patience is how long tests wait for something that must happen. It is long because the machine may be busy; it does not measure speed.
 const Patience = 60 * time.Second
 
-// Await waits until holds returns true, and fails the test if that takes longer than Patience.
+// Await waits until holds() returns true, and fails the test if that takes longer than Patience.
 func Await(t testing.TB, what string, holds func() bool) {
 	t.Helper()
 	if !Comes(Patience, holds) {
@@ -19,7 +19,7 @@ func Await(t testing.TB, what string, holds func() bool) {
 	}
 }
 
-// Comes polls holds until it returns true or the time is over, and reports whether it returned true.
+// Comes calls holds() until it returns true or the time is over, and reports whether it returned true.
 func Comes(within time.Duration, holds func() bool) bool {
 	start := time.Now()
 	for !holds() {

@@ -22,8 +22,8 @@ var record = flag.Bool("record", false, "make the records of level 1 that are mi
 // Recording reports whether the records that are missing are to be made.
 func Recording() bool { return *record }
 
-// Load reads the recording in a file. If -record is set and the file is missing, it first writes what make returns. make is nil for a
-// recording that was made in another way.
+// Load reads the recording in a file. If -record is set and the file is missing, it first writes the result of make() there. That function
+// is nil for a recording that was made in another way.
 func Load[T any](t *testing.T, file string, make func() T) T {
 	t.Helper()
 	if _, err := os.Stat(file); *record && make != nil && os.IsNotExist(err) {

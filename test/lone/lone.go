@@ -19,7 +19,7 @@ import (
 type Node struct {
 	Addr string // where it listens, on loopback TCP; the same after Restart
 
-	inside *listener.Handoff // outlives the servers
+	inside *listener.Handoff // passes in-process connections to the current server; outlives restarts
 
 	mu      sync.Mutex
 	cluster *foxmqtest.Cluster // guarded by mu
@@ -70,7 +70,7 @@ func (n *Node) End() {
 	n.cluster.Stop(0)
 }
 
-// Dial connects within the process, as the embedding program with that name. With the name "" it connects as an ordinary client.
+// Dial connects within the process, as a program that embeds FoxMQ and has the given name. With "" it connects as an ordinary client.
 func (n *Node) Dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
 	if err := n.inside.Offer(ctx, theirs); err != nil {

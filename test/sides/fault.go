@@ -15,7 +15,8 @@ type Fault struct {
 	Answer string // what the bridge gets instead
 	Hang   bool   // the connection then stays open and passes nothing any more; otherwise it is closed
 
-	// Reply replaces Answer and Hang, and keeps the connection. It returns the answer and the data that the server still gets.
+	// Reply is used instead of Answer and Hang if set, and the connection stays open. It returns the answer for the bridge, and the data
+	// that the server still gets.
 	Reply func(data []byte) (answer, rest []byte)
 }
 

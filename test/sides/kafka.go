@@ -41,7 +41,7 @@ func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 	return s
 }
 
-// Hide has the broker deny that a topic exists, until the result is removed.
+// Hide has the broker deny that a topic exists, until the caller removes the returned fault.
 func (s *KafkaServer) Hide(topic string) *kfake.FaultHandle {
 	return s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1})
 }

@@ -17,7 +17,7 @@ import (
 type MosquittoServer struct {
 	*Relay
 	arrivals
-	Client *client.Client // bypasses the relay; what it publishes is not among the arrivals
+	Client *client.Client // bypasses the relay; Read does not return what this client publishes
 	log    string
 }
 

@@ -49,7 +49,7 @@ func (r *Relay) Stop() {
 // Start undoes Stop.
 func (r *Relay) Start() {
 	var listener net.Listener
-	kit.Await(r.t, r.Addr+" to be free", func() bool { // see forking
+	kit.Await(r.t, r.Addr+" to be free", func() bool { // a child process that is just starting may still hold the port
 		listener, _ = net.Listen("tcp", r.Addr)
 		return listener != nil
 	})

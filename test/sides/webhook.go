@@ -31,7 +31,7 @@ func Webhook(t testing.TB) *WebhookServer {
 	return s
 }
 
-// Answer sets the status for each message. A request only arrives if that is 200 for all of its messages.
+// Answer sets the function that picks the HTTP status for each message. A request's messages are recorded only if all of them get 200.
 func (s *WebhookServer) Answer(status func(Got) int) { s.status.Store(&status) }
 
 func (s *WebhookServer) handle(w http.ResponseWriter, r *http.Request) {

@@ -12,8 +12,8 @@ import (
 // window is how many messages of a publisher wait for an answer at most.
 const window = 64
 
-// Publisher publishes numbered messages at all QoS levels. After a reconnect it sends the unacknowledged ones again. The verdict
-// identifies it by its number.
+// Publisher publishes numbered messages at all QoS levels. After a reconnect it sends the unacknowledged ones again. Package verdict, which
+// checks the results, identifies each publisher by a number.
 type Publisher struct {
 	roamer
 	number uint16
@@ -36,7 +36,7 @@ type flight struct {
 	received bool // PUBREC has come
 }
 
-// NewPublisher returns a publisher that sends a message each pace.
+// NewPublisher returns a publisher that sends one message per interval; the parameter "pace" is that interval.
 func NewPublisher(cfg Config, number int, pace time.Duration) *Publisher {
 	return &Publisher{roamer: newRoamer(cfg), number: uint16(number), pace: pace, stop: make(chan struct{})}
 }
@@ -44,7 +44,7 @@ func NewPublisher(cfg Config, number int, pace time.Duration) *Publisher {
 // Finish lets Run end when everything is answered. It is called once.
 func (p *Publisher) Finish() { close(p.stop) }
 
-// Run publishes until Finish and the last answer, or until ctx ends.
+// Run publishes until Finish is called and then waits for the outstanding acknowledgements. It returns early if ctx ends.
 func (p *Publisher) Run(ctx context.Context) { p.run(ctx, p.serve) }
 
 func (p *Publisher) serve(ctx context.Context, l *link) (done bool) {
@@ -223,7 +223,7 @@ func (p *Publisher) Count() (sent, answered int) {
 	return len(p.sent), p.answered
 }
 
-// Passed tells whether one of the messages from a number on was acknowledged.
+// Passed reports whether a message with the given number or a higher one was acknowledged.
 func (p *Publisher) Passed(number int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -235,7 +235,7 @@ func (p *Publisher) Passed(number int) bool {
 // Home returns the node that the publisher connects to first.
 func (p *Publisher) Home() int { return p.cfg.Home }
 
-// History returns what the publisher knows.
+// History returns the publisher's record of its messages and connections.
 func (p *Publisher) History() verdict.Publisher {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -24,7 +24,7 @@ type Config struct {
 	Hop     time.Duration // mean time until it leaves a node by itself; 0: it does not
 	Home    int           // the node that it connects to first
 	Stay    bool          // it never gives up on that node, and connects to no other
-	Wills   int           // the publisher in the verdict whose messages are the client's wills; 0: it has none
+	Wills   int           // the publisher number under which the client's wills are recorded; 0: it has no wills
 }
 
 // retryAfter is how long a client waits before it tries another node.
@@ -51,7 +51,7 @@ func newRoamer(cfg Config) roamer {
 	return roamer{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), node: cfg.Home, goodbyes: map[string]int{}}
 }
 
-// run connects again and again and lets serve do its work, until that says that it is done or ctx ends.
+// run reconnects again and again and calls serve for each connection, until serve returns true or ctx ends.
 func (c *roamer) run(ctx context.Context, serve func(ctx context.Context, l *link) (done bool)) {
 	for ctx.Err() == nil {
 		l := c.connect()

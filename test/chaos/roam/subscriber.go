@@ -44,7 +44,7 @@ func NewMember(cfg Config) *Subscriber {
 	return s
 }
 
-// Subscribed is closed once the subscription holds. What is published from then on must come.
+// Subscribed is closed once the subscription is granted. Messages published from then on must reach the subscriber.
 func (s *Subscriber) Subscribed() <-chan struct{} { return s.ready }
 
 // Run receives until ctx ends.
@@ -105,7 +105,7 @@ func (s *Subscriber) accepted(p *mqtt.Suback) {
 	close(s.ready)
 }
 
-// receive records and acknowledges a message. At QoS 2, a message with a held identifier is a duplicate.
+// receive records and acknowledges a message. At QoS 2, a message whose packet identifier still awaits its PUBREL is a duplicate.
 func (s *Subscriber) receive(l *link, p *mqtt.Publish) bool {
 	if p.QoS < 2 || !s.held[p.PacketID] {
 		s.note(p)

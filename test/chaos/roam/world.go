@@ -57,7 +57,7 @@ type spec struct {
 	qos    byte
 	retain bool
 	size   int
-	offset int // of its payload's filling
+	offset int // where in the variable "filling" the payload's padding starts
 }
 
 // spec returns what the message is like.
@@ -107,14 +107,14 @@ func (s spec) sent() verdict.Sent {
 	return sent
 }
 
-// payload returns the message's payload: its name and a filling.
+// payload returns the message's payload: its publisher and number, followed by padding.
 func (l Load) payload(m verdict.Message) []byte {
 	s := l.spec(m)
 	b := fmt.Appendf(make([]byte, 0, max(s.size, smallest)), "%d %d ", m.Publisher, m.Number)
 	return append(b, filling[s.offset:s.offset+max(0, s.size-len(b))]...)
 }
 
-// parse returns the message that a payload is, and an error if it is not as it was published.
+// parse returns the message that a payload belongs to, and an error if the payload differs from what was published.
 func (l Load) parse(payload []byte) (m verdict.Message, err error) {
 	if _, err := fmt.Sscanf(string(payload[:min(len(payload), 32)]), "%d %d ", &m.Publisher, &m.Number); err != nil {
 		return m, fmt.Errorf("payload %.32q: %w", payload, err)

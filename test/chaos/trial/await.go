@@ -12,7 +12,7 @@ import (
 // catchUpWithin is how long a node may take until it is ready. One that has lost minutes of the history has much to verify.
 const catchUpWithin = 5 * kit.Patience
 
-// AwaitReady waits until all nodes are ready, and notes what keeps them from it.
+// AwaitReady waits until all nodes are ready, and logs the reasons that they give for not being ready.
 func (s *Trial) AwaitReady() {
 	s.t.Helper()
 	start := time.Now()
@@ -88,8 +88,8 @@ func (s *Trial) AwaitQuiet() {
 	})
 }
 
-// ancientRounds is more rounds than consensus needs an event for. A node that has lost events with its disk counts as faulty until they
-// are that old.
+// ancientRounds is a number of rounds after which an event no longer matters to consensus. A node that has lost events with its disk counts
+// as faulty until those events are that old.
 const ancientRounds = 40
 
 // AwaitAncient waits until all events that a node may have lost are too old to matter to consensus.

@@ -52,10 +52,10 @@ type Fault struct {
 	Order []int         // all nodes; the fault hits the first one, or the first half
 	Lasts time.Duration // until the node is restarted or resumed, or the links are restored
 	way   string        // which links a Cut cuts
-	copy  bool          // with a backup of the data directory, while the node is down
+	copy  bool          // also back up the data directory while the node is down
 }
 
-// draw returns a random fault of one of these kinds. longest limits its duration, except for faults of disks.
+// draw returns a random fault of one of these kinds. The parameter "longest" limits its duration, except for faults of disks.
 func draw(rng *rand.Rand, kinds []string, nodes []int, longest time.Duration) Fault {
 	f := Fault{
 		Kind: kinds[rng.IntN(len(kinds))], way: cuts[rng.IntN(len(cuts))], Order: rng.Perm(len(nodes)), copy: rng.IntN(2) == 0,

@@ -13,11 +13,11 @@ import (
 // Members is the kind of fault by which members are added, removed and replaced. It needs Config.Spares.
 const Members = "members"
 
-// changeEvery is the time from one change of members until the next is due. It then waits for the fault that is under way.
+// changeEvery is the time from one change of members until the next is due. A due change waits until the current fault is over.
 const changeEvery = 15 * time.Second
 
-// changeMembers makes a change that leaves at least as many members as the cluster started with. If kinds is not empty, one such fault
-// hits the old members at about the same time.
+// changeMembers makes a random change of members that leaves at least as many as the cluster started with. If the list "kinds" is not
+// empty, a fault of one of those kinds hits the old members at about the same time.
 func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Duration) {
 	s.t.Helper()
 	old := s.Present()
@@ -101,7 +101,7 @@ func (s *Trial) retire(node int) {
 	delete(s.backups, node)
 }
 
-// awaitList waits until all members take part in the latest list, and have one stream.
+// awaitList waits until all members use the latest member list, and their stream hashes agree.
 func (s *Trial) awaitList() {
 	s.t.Helper()
 	for _, i := range s.Present() {

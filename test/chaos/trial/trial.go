@@ -57,7 +57,7 @@ type Trial struct {
 	backups map[int]func()        // by node: puts back its data directory as it was once
 	events  []string              // what has happened, with times
 	changes uint64                // how often the members have changed
-	waits   []time.Duration       // until all nodes were ready
+	waits   []time.Duration       // how long each wait for all nodes to be ready took
 }
 
 // Start starts a cluster and its clients.

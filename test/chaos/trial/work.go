@@ -19,7 +19,7 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// Each job must be done at least once in each of these ways.
+// Each job is a message that must arrive at least once in each of these ways: by a queue, a shared subscription and a bridge.
 const (
 	byQueue  = "$queue/work/work/#"
 	byShare  = "$share/work/work/#"
@@ -37,7 +37,7 @@ const (
 // must move their work elsewhere.
 type work struct {
 	addrs       []string
-	stop        context.CancelFunc // ends the feeders
+	stop        context.CancelFunc // ends the goroutines that publish jobs
 	feeding     sync.WaitGroup
 	stopWorkers func() // ends the workers
 
@@ -52,10 +52,10 @@ type job struct {
 	acknowledged time.Time
 }
 
-// outage is a time in which more nodes had failed than the cluster survives. Nothing can be done then.
+// outage is a period in which more nodes had failed than the cluster tolerates. No job can be done during it.
 type outage struct{ from, to time.Time }
 
-// startWork starts the bridge and the workers, and when these have subscribed, the feeders.
+// startWork starts the bridge and the workers, and when these have subscribed, the goroutines that publish jobs.
 func (s *Trial) startWork() {
 	s.t.Helper()
 	w := &work{done: map[[2]string]time.Time{}}
@@ -101,7 +101,7 @@ func (s *Trial) applyBridges(config string) {
 	}
 }
 
-// serve runs a worker. It stays on its home node until that closes the connection, and uses other nodes while home refuses it.
+// serve runs a worker. It stays on its home node until that closes the connection, and uses other nodes while the home node refuses it.
 func (w *work) serve(ctx context.Context, home int, filter string, subscribed func()) {
 	o := client.Options{
 		ClientID: fmt.Sprintf("worker %d of %s", home, filter), Resume: true, SessionExpiry: 3600,

@@ -62,7 +62,7 @@ func (h *History) checkMessage(r *Report, m Message, firsts []first) {
 	}
 }
 
-// lostOnTheWay tells whether a message has not come to a subscriber, though the connections of both have lasted.
+// lostOnTheWay reports whether a subscriber lacks the message, although neither it nor the message's publisher ever reconnected.
 func (h *History) lostOnTheWay(m Message, firsts []first) bool {
 	if p := &h.Publishers[m.Publisher]; p.Wills || len(p.Conns) != 1 {
 		return false
@@ -115,7 +115,7 @@ func (h *History) checkSequence(r *Report, firsts []first) {
 	}
 }
 
-// checkGroup fails unless each message that was acknowledged came to a member of the group.
+// checkGroup reports each acknowledged message that reached no member of the shared subscription.
 func (h *History) checkGroup(r *Report) {
 	if len(h.Members) == 0 {
 		return

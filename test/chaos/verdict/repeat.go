@@ -26,7 +26,7 @@ func (h *History) checkRepetitions(r *Report) {
 	}
 }
 
-// judgeRepetition checks a duplicate. since is the connection of the previous delivery.
+// judgeRepetition checks a duplicate. The parameter "since" is the index of the connection on which the message last arrived.
 func (h *History) judgeRepetition(r *Report, s *Subscriber, sent *Sent, d Delivery, since int32) {
 	if d.QoS == 1 {
 		r.Repeated++

@@ -27,7 +27,7 @@ type Fate uint8
 const (
 	Unanswered   Fate = iota
 	Acknowledged      // by PUBACK or PUBREC
-	Refused           // by one of the two, with a reason code of 0x80 or more
+	Refused           // by PUBACK or PUBREC with a reason code of 0x80 or more
 )
 
 // Conn identifies a connection by its node, and by how often that node had been restarted.
@@ -88,8 +88,8 @@ type Report struct {
 	Published, Acknowledged, Refused int // by the publishers, wills not counted
 	Wills                            int // that had to be published
 	Delivered                        int // to all subscribers
-	Repeated                         int // of these at QoS 1
-	Shared                           int // delivered to the members of the group
+	Repeated                         int // deliveries that were duplicates at QoS 1
+	Shared                           int // delivered to the members of the shared subscription
 	Faults                           []string
 	Findings                         []string
 
