@@ -63,7 +63,7 @@ func (c *Claim) release(conn *Client) {
 	_ = conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil)
 }
 
-// await returns when this client has won the election. Reached says that an earlier connection to the server succeeded.
+// await returns when this client has won the election. The parameter "reached" is true if an earlier connection to the server succeeded.
 func (c *Claim) await(ctx context.Context, link *Link, reached bool) error {
 	for backoff := (pace.Backoff{Min: shortestPause, Max: longestPause}); ; {
 		err := c.watch(ctx, link)
@@ -144,7 +144,7 @@ type election struct {
 	request   func() error
 	requested bool   // this client has received its own request, so any retained message has arrived too
 	state     string // the retained message; "" if there is none
-	first     string // the first requester since state arrived; "" if there is none
+	first     string // the first client to request the session since that retained message arrived; "" if there is none
 	won       bool
 }
 

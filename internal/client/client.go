@@ -40,7 +40,7 @@ type Options struct {
 	ReceiveMaximum uint16
 	// ManualAck makes the caller acknowledge messages with Ack. Otherwise they are acknowledged when OnMessage returns.
 	ManualAck bool
-	// Positions asks a server in another process for the stream positions of publishes at QoS 1 and 2.
+	// Positions asks a server in another process to report where in the ordered stream each publish at QoS 1 or 2 was placed.
 	Positions bool
 	// OnUnmatched, if set, is called when the server answers a publish with "no matching subscribers" (0x10), before the publish
 	// completes.

@@ -31,8 +31,8 @@ type Link struct {
 	Dial func(ctx context.Context) (net.Conn, error)
 	// Options apply to every connection. The Publisher or Subscriber sets the callbacks and the session options.
 	Options Options
-	// Retry, if not nil, is called when a connection has ended or could not be made, and decides whether to try again. It is not
-	// called for permanent errors. Reached says that an earlier connection succeeded.
+	// Retry, if not nil, is called when a connection has ended or could not be made, and decides whether to try again. It is not called for
+	// permanent errors. The parameter "reached" is true if an earlier connection succeeded.
 	Retry func(err error, reached bool) bool
 	Log   *slog.Logger // nil logs nothing
 }

@@ -67,7 +67,7 @@ func (o *output) add(f func([]byte) []byte) bool {
 	return true
 }
 
-// finish refuses further packets. The channel finished is closed when the earlier ones are written.
+// finish refuses further packets. The channel o.finished is closed when the earlier packets are written.
 func (o *output) finish() {
 	o.mu.Lock()
 	o.last = true

@@ -56,13 +56,14 @@ const progressTopic = "$SYS/progress"
 
 // bookmark is where a Subscriber with Feed.From resumes in a new session.
 type bookmark struct {
-	from string // the value for foxmq-from; if empty, the position in properties is used
+	from string // the value for the user property foxmq-from; if empty, the position in the field below is used
 	// The properties of the message that the bookmark refers to. They are decoded only when needed.
 	properties []byte
 	again      bool // resume with that message itself, not after it
 }
 
-// hasPosition reports whether a message shows how far the subscriber has read. Messages on $to/ do not: they overtake the history.
+// hasPosition reports whether a message shows how far the subscriber has read. Direct messages to a client ($to/<client id>) do not,
+// because they are delivered ahead of older messages from the history.
 func hasPosition(p *mqtt.Publish) bool {
 	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/")
 }

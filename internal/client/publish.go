@@ -41,12 +41,12 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 	return c.Submit(context.Background(), p, told)
 }
 
-// Submit publishes a packet, and blocks until it is queued for writing or ctx ends. If Submit returns nil, done is called exactly
-// once, with the message's stream position if the server reports it. Done may be nil.
+// Submit publishes a packet, and blocks until it is queued for writing or ctx ends. If Submit returns nil, the callback done is called
+// exactly once, with the message's stream position if the server reports it. The callback may be nil.
 //
-// An in-process connection reports results even after it has ended. On such a connection, done is called when the message is ordered or
-// refused, also at QoS 0. If no result comes, Abandon calls it. For a message on $to/ without a recipient, done gets errNoRecipient and the
-// position.
+// An in-process connection reports results even after it has ended. On such a connection, the callback is called when the message is
+// ordered or refused, also at QoS 0. If no result comes, Abandon calls it. For a direct message ($to/<client id>) whose recipient does not
+// exist, it gets errNoRecipient and the position.
 func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Position, error)) error {
 	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.version) > int(most) {
 		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge} // the server would close the connection
@@ -63,7 +63,7 @@ func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Position
 	return c.submit(ctx, p, false, done)
 }
 
-// submit sends a publish that has its packet id. If held is set, the server already has the message, and only PUBREL is sent.
+// submit sends a publish that has its packet id. If "held" is true, the server already has the message, and only PUBREL is sent.
 func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done func(Position, error)) error {
 	qos, id := p.QoS, p.PacketID // copied, because the caller may reuse p as soon as done is called
 	entered := false
@@ -143,7 +143,7 @@ func (c *Client) acknowledged(t mqtt.Type, id uint16, code mqtt.ReasonCode) erro
 	return nil
 }
 
-// free returns a packet id for reuse. An id from an earlier connection may be outside this one's window, and is dropped.
+// free makes a packet id available again. It drops an id from an earlier connection that is above this connection's in-flight limit.
 func (c *Client) free(id uint16) {
 	if int(id) <= cap(c.ids) {
 		c.ids <- id

@@ -33,7 +33,7 @@ type Publisher struct {
 
 	locals locals // subscriptions on the publisher's own connection
 
-	count uint64  // the number of messages so far; guarded by sending
+	count uint64  // the number of messages so far; guarded by the channel p.sending
 	last  *Client // the latest connection; owned by the goroutine that reconnects
 }
 
@@ -303,8 +303,8 @@ func (c *Client) reserve(lost []*Sent) {
 	}
 }
 
-// resume resends an unfinished message at QoS 2, or only its PUBREL. It returns ErrUncertain if the session is gone, or if the
-// packet id is outside the new connection's window.
+// resume resends an unfinished message at QoS 2, or only its PUBREL. It returns ErrUncertain if the session is gone, or if the packet id is
+// above the new connection's in-flight limit, which is the highest id that its publishes use.
 func (c *Client) resume(ctx context.Context, s *Sent) error {
 	if !c.connack.SessionPresent || int(s.packet.PacketID) > cap(c.ids) {
 		return ErrUncertain

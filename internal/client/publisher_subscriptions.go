@@ -47,7 +47,7 @@ func (p *Publisher) Subscribe(ctx context.Context, feed Feed) (*Subscriber, erro
 	s.cancel = sync.OnceFunc(func() { p.unsubscribe(s) })
 	for {
 		c, err := p.connection(ctx)
-		if err == nil && !s.wasGranted() { // otherwise renew has subscribed when the connection was made
+		if err == nil && !s.wasGranted() { // otherwise locals.renew has already subscribed, when the connection was made
 			err = s.subscribe(ctx, c)
 		}
 		switch {

@@ -40,8 +40,8 @@ type Feed struct {
 	Claim *Claim
 }
 
-// Subscriber receives messages and reconnects as needed. With a persistent session it misses no message. With a local session it sets
-// Received.Gap where messages may be missing.
+// Subscriber receives messages and reconnects as needed. With a persistent session it misses no message. With a session that ends with its
+// connection, it sets Received.Gap where messages may be missing.
 type Subscriber struct {
 	link       Link
 	feed       Feed
@@ -231,8 +231,8 @@ func (s *Subscriber) Next(ctx context.Context) (*Received, error) {
 	}
 }
 
-// enqueue queues a message. It blocks the reading goroutine while the queue is full. Messages at QoS 1 and 2 block only on the
-// byte limit: the Receive Maximum limits their number, and an answer from the server may be behind them.
+// enqueue queues a message. It blocks the reading goroutine while the queue is full. Messages at QoS 1 and 2 block only on the byte limit:
+// the Receive Maximum limits their number, and blocking would delay any answer that the server sent after them.
 func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -256,7 +256,7 @@ func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 		}
 		s.mu.Lock()
 		if c.Err() != nil || ctx.Err() != nil {
-			return // in a local session, the next message will report a gap
+			return // without a persistent session, the next message will report a gap
 		}
 	}
 	r := &Received{Publish: *p, subscriber: s, conn: c}
@@ -382,7 +382,7 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	err := c.SubscribeTo(ctx, p)
 	var refused *RefusedError
 	if s.feed.Positions && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
-		p.UserProperties = s.feed.Properties // the cluster's level does not support positions for persistent sessions yet
+		p.UserProperties = s.feed.Properties // retry without positions: at the cluster's machine level, persistent sessions lack them
 		err = c.SubscribeTo(ctx, p)
 	}
 	if err != nil {

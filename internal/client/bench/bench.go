@@ -8,8 +8,8 @@
 //
 // # Concurrency
 //
-// Subscribers count messages on the goroutines of their client.Client, and each publisher has one more goroutine. They share only the
-// publishers' gate structs, which use atomics and a channel. Run and Idle return after all goroutines have ended.
+// Subscribers count messages on the goroutines of their client.Client, and each publisher has one more goroutine. They share only each
+// publisher's flow control (type gate), which uses atomics and a channel. Run and Idle return after all goroutines have ended.
 package bench
 
 import (
@@ -41,7 +41,7 @@ type Config struct {
 	Workloads []Workload
 	Rounds    int           // runs per workload and target; default 3
 	Warmup    time.Duration // how long the load runs before measuring starts; default 1 s
-	Settle    bool          // at an unlimited rate, extend the warm-up until a whole window has been delivered
+	Settle    bool          // at an unlimited rate, extend the warm-up until Workload.Window messages have been delivered
 	Duration  time.Duration // how long a run measures; default 3 s
 	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
 	Progress  func(string)  // receives a line after each run; may be nil

@@ -80,8 +80,8 @@ func (p *publisher) acknowledged(_ client.Position, err error) {
 	}
 }
 
-// subscriber counts received messages. All fields but received belong to its client's reading goroutine until the
-// client is closed.
+// subscriber counts received messages. Until its client is closed, only the client's reading goroutine may use the fields, except for the
+// field "received".
 type subscriber struct {
 	run      *run
 	client   *client.Client
@@ -117,7 +117,7 @@ func (s *subscriber) take(p *mqtt.Publish) {
 	s.run.publishers[h.publisher].gate.leave(h.seq)
 }
 
-// gate keeps a publisher at most a window of messages ahead of its subscribers.
+// gate keeps a publisher at most a fixed number of messages (the window) ahead of its subscribers.
 type gate struct {
 	window  uint64
 	copies  int32          // subscribers that receive each message

@@ -203,8 +203,8 @@ func (r *run) expected() (n uint64) {
 	return n
 }
 
-// watch returns true when d has passed or done returns true, and false if the run fails first. It fails the run if nothing arrives
-// for Config.Patience.
+// watch returns true when d has passed or done() returns true, and false if the run fails first. It fails the run if no message arrives for
+// Config.Patience.
 func (r *run) watch(ctx context.Context, d time.Duration, done func() bool) bool {
 	ticker := time.NewTicker(lookEvery)
 	defer ticker.Stop()

@@ -89,8 +89,8 @@ func (c *Connection) Bind(flags *pflag.FlagSet) {
 // keepFor is the session expiry that lets a client find its session on another server after a failure.
 const keepFor = 5 * time.Minute
 
-// Link returns how to connect. Call it after the flags are parsed. If resume is set, the session outlives a lost connection. The function
-// tell is called with a message for the user when the client switches to another server.
+// Link returns how to connect. Call it after the flags are parsed. If the parameter "resume" is true, the session outlives a lost
+// connection. The function "tell" is called with a message for the user when the client switches to another server.
 func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 	named := c.flags.Changed("server") || !c.flags.Changed("host") && !c.flags.Changed("port")
 	if err := config.MergeEnv(c.env, os.Getenv); err != nil {

@@ -60,8 +60,8 @@ func encode(v any) []byte {
 	return bytes.TrimSuffix(b.Bytes(), []byte{'\n'})
 }
 
-// JSON returns the message as one line of JSON. With embed, a payload that is valid JSON is included as it is, and not as a
-// string.
+// JSON returns the message as one line of JSON. If the parameter "embed" is true, a payload that is valid JSON is included as it is, and
+// not as a string.
 func (m *Message) JSON(embed bool) []byte {
 	p := m.properties()
 	o := object{

@@ -33,7 +33,7 @@ func (p *Printer) Bind(flags *pflag.FlagSet) {
 	flags.BoolVarP(&p.noEnd, "no-newline", "N", false, "print no end of line behind a message")
 }
 
-// Ready parses the format. Call it after the flags are parsed. Terminal says whether the output is a terminal.
+// Ready parses the format. Call it after the flags are parsed. The argument says whether the output is a terminal.
 func (p *Printer) Ready(terminal bool) (err error) {
 	p.safe = terminal
 	format := p.format
@@ -82,7 +82,7 @@ type Message struct {
 	Safe   bool      // escape characters that could control a terminal
 }
 
-// NewMessage wraps a message that has just arrived. If positions is set, it reads the position from the user properties.
+// NewMessage wraps a message that has just arrived. If "positions" is true, it reads the stream position from the user properties.
 func NewMessage(p *mqtt.Publish, positions bool) *Message {
 	m := &Message{Publish: p, Time: time.Now()}
 	if !positions {
