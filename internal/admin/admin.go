@@ -1,9 +1,9 @@
 // Package admin serves the HTTP API for operators (docs/api.md). The web pages use the same API.
 //
-// Every request first passes guard.go, which identifies the caller and refuses other web sites. Its route (route.go) says who may use
-// it. Then request.go reads its parameters, and caller.go logs a change with its caller. Each of the other files has the routes of one
-// subject, and Server.mount lists them all. The OpenAPI document is generated from the same routes (openapi.go). Package backend
-// connects the routes to the node.
+// Every request first passes guard.go, which identifies the caller and refuses requests made by other web sites. The request's route
+// (route.go) says who may use it. Then request.go reads its parameters, and caller.go logs who has changed what. Each of the other files
+// has the routes of one subject, and Server.mount lists them all. The OpenAPI document is generated from the same routes (openapi.go).
+// Package backend connects the routes to the node.
 //
 // # Concurrency
 //
@@ -62,7 +62,8 @@ type Config struct {
 	TLS  *tls.Config // nil: plain HTTP
 	// Identify returns the holder of a token, and whether the token is known.
 	Identify func(token string) (Caller, bool)
-	// Open means that the operator has set no token. Addr must then be loopback, and the routes of the first release need no token.
+	// Open means that the operator has set no token. Addr must then be loopback, and the routes that FoxMQ's first release already had need
+	// no token.
 	Open      bool
 	TokenFile string // the file with the token that the node has generated, or ""
 	// Pages returns the handler for all paths outside the API. That handler checks logins itself.

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// A client must read a backup at slowestBackup bytes a second, and may be late by at most backupSlack. The limit exists because the node
-// must keep the data on disk until the backup is read.
+// A client must read a backup at an average of at least slowestBackup bytes a second, and may fall behind that pace by at most backupSlack.
+// The limit exists because the node must keep the data on disk until the backup is read.
 const (
 	slowestBackup = 1 << 20
 	backupSlack   = 30 * time.Second

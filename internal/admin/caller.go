@@ -23,7 +23,7 @@ func (s *Server) Identify(token string) (Caller, bool) {
 	return s.cfg.Identify(token)
 }
 
-// As returns a handler that serves the API with the rights of c. Its requests need no token.
+// As returns a handler that serves the API with the rights of the caller c. Its requests need no token.
 func (s *Server) As(c Caller) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if s.routeOf(r) == nil && isAPI(r.URL.Path) {
@@ -56,7 +56,7 @@ func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) error {
 	return refusal(http.StatusMethodNotAllowed, "METHOD_NOT_ALLOWED", "want %s", strings.Join(methods, " or "))
 }
 
-// routeHandler serves one route: it checks the caller's role, runs the route and logs a change.
+// routeHandler serves one route: it checks the caller's role, runs the route, and logs the request if the route changes something.
 type routeHandler struct {
 	*route
 	server *Server

@@ -17,7 +17,7 @@ var (
 
 // Clients manages the clients of the whole cluster. Its methods must be safe for concurrent use.
 type Clients interface {
-	// Disconnect closes a client's connection, and ends its session if asked to. It returns when that is ordered.
+	// Disconnect closes a client's connection, and ends its session if asked to. It returns once the cluster has ordered that command.
 	Disconnect(ctx context.Context, id string, session bool) error
 }
 

@@ -48,7 +48,7 @@ func (s *Server) nodeRoutes() []route {
 // Changes records the operator's approval of the next list of members. Its methods must be safe for concurrent use.
 type Changes interface {
 	Book() (Book, error)
-	// Approve and Withdraw return when the change is ordered.
+	// Approve records the approval and Withdraw takes it back. Both return once the cluster has ordered that command.
 	Approve(ctx context.Context, book string, lasts time.Duration) error
 	Withdraw(ctx context.Context) error
 }

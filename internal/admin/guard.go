@@ -112,7 +112,7 @@ func hostOf(addr string) string {
 	return addr
 }
 
-// deny counts and logs a refusal, marks the connection to be closed, and returns the error why.
+// deny counts and logs a refused request, and marks its connection to be closed. It returns the error that it was given.
 func (s *Server) deny(w http.ResponseWriter, r *http.Request, why error) error {
 	w.Header().Set("Connection", "close")
 	if s.cfg.TokenFile != "" && r.Header.Get("Authorization") == "" && describe(why).Status == http.StatusUnauthorized {

@@ -14,7 +14,7 @@ var ErrNoMessage = refusal(http.StatusNotFound, "NOT_FOUND", "there is no messag
 // History is the stream that a node keeps. Its methods must be safe for concurrent use.
 type History interface {
 	Kept() Kept
-	// Erase erases a message's payload on all nodes. It returns when that is ordered.
+	// Erase erases a message's payload on all nodes. It returns once the cluster has ordered the erasure.
 	Erase(ctx context.Context, p history.MessageID) error
 }
 

@@ -17,9 +17,9 @@ import (
 
 // Quotas shows and limits how much of the cluster's resources each user holds. Its methods must be safe for concurrent use.
 type Quotas interface {
-	// View calls look with this node's state, which look must not change.
+	// View calls the given function with this node's replicated state, which the function must not change.
 	View(look func(*replica.Machine)) error
-	// Holdings and PoolSize return the use and the sizes of the pools that this node's broker keeps for itself.
+	// Holdings and PoolSize return each user's use, and the total size, of the resources that are limited on each node separately.
 	Holdings() ([]broker.Holding, error)
 	PoolSize(broker.Pool) int64
 	// Set submits the command and returns its outcome once it is applied. It may return ErrLevel.

@@ -98,7 +98,7 @@ func (s *Server) discardRefused(ctx context.Context, in *refusedAll) (none, erro
 	if !errors.Is(err, bridge.ErrUnknown) {
 		return none{}, bridgeError(err)
 	}
-	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt) // those of a removed bridge; fails only if the node has stopped
+	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt) // a removed bridge may have left some; fails only if the node has stopped
 	if len(left.Data) == 0 {
 		return none{}, bridgeError(err)
 	}

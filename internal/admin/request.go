@@ -18,7 +18,7 @@ import (
 	"unicode/utf8"
 )
 
-// maxBody bounds a body in bytes, unless its tag says otherwise.
+// maxBody limits a request body, in bytes, unless the struct tag of the field Body sets another limit.
 const maxBody = "16384"
 
 // Only largeBodies requests with a large body are served at a time. Each has largeBodyTimeout to send its body.
@@ -28,7 +28,7 @@ const (
 	largeBodyTimeout = time.Minute
 )
 
-// limitLargeBodies makes a request with a large body wait until it may be read. Call done when the request is answered.
+// limitLargeBodies makes a request with a large body wait until it may be read. Call the returned function when the request is answered.
 func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done func()) {
 	if r.ContentLength >= 0 && r.ContentLength <= largeBody {
 		return func() {}

@@ -23,7 +23,7 @@ type route struct {
 	pattern      string      // an http.ServeMux pattern that includes the method
 	role         tokens.Role // the role that may use the route; administrators always may
 	summary      string
-	firstRelease bool // as in the first release, the route needs a token only if one is set, and errors have the key "error"
+	firstRelease bool // as in FoxMQ's first release: no token needed unless the operator set one, and errors have the key "error"
 
 	in    reflect.Type // a struct of parameters, see readRequest
 	out   reflect.Type // the response body; the type none means status 204
@@ -31,7 +31,7 @@ type route struct {
 	serve func(w http.ResponseWriter, r *http.Request) error
 }
 
-// These pseudo-roles open a route to more than one role.
+// These values are not roles of tokens. Each opens a route to more than one role.
 const (
 	everybody tokens.Role = "everybody" // even without a token
 	anyRole   tokens.Role = "any"
@@ -89,7 +89,7 @@ func notOrdered(err error) error {
 	return fmt.Errorf("not ordered within %v, but it may be later: %w", orderTimeout, err)
 }
 
-// firstRelease marks routes that the first release had.
+// firstRelease marks routes that FoxMQ's first release already had, so that they keep its rules for tokens and errors.
 func firstRelease(routes ...route) []route {
 	for i := range routes {
 		routes[i].firstRelease = true
@@ -97,7 +97,7 @@ func firstRelease(routes ...route) []route {
 	return routes
 }
 
-// routesIf returns the routes if the part that they need is configured, and otherwise none.
+// routesIf returns the given routes if its first argument is true, and otherwise none. It leaves out the routes of unconfigured parts.
 func routesIf(there bool, routes ...route) []route {
 	if !there {
 		return nil

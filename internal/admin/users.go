@@ -25,7 +25,8 @@ type Users interface {
 	List(after string) UserList
 	// Add adds a user, and returns it once this node has applied the change.
 	Add(ctx context.Context, u User) (User, error)
-	// Change changes a user, and returns it once this node has applied that. It may call change several times.
+	// Change edits a user with the function change, which it may call several times. It returns the user once this node has applied the
+	// edit.
 	Change(ctx context.Context, name string, change func(*User) error) (User, error)
 	// Remove removes a user, and returns once this node has applied the change.
 	Remove(ctx context.Context, name string) error
@@ -53,7 +54,7 @@ type UserList struct {
 	Index uint64 `json:"index" jsonschema:"the list has all changes up to this index of the stream"`
 }
 
-// Parameters of the routes. The limit on a body allows about a thousand rules.
+// Parameters of the routes. The size limit of a request body is enough for a user with about a thousand access rules.
 type (
 	usersQuery struct {
 		After string `query:"after" jsonschema:"go on after this name"`

@@ -29,7 +29,7 @@ type watchQuery struct {
 	inspect.Payloads
 }
 
-// Check refuses shared subscriptions and queues, which would take messages from their members.
+// Check refuses shared subscriptions and queues, since watching them would take messages away from their real subscribers.
 func (q *watchQuery) Check() error {
 	if group, _, ok := topic.Parse(q.Filter); !ok || group != "" || topic.IsQueue(q.Filter) {
 		return inspect.ErrFilter

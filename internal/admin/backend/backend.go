@@ -1,5 +1,5 @@
-// Package backend implements the interfaces of the admin API with the node, the broker, the history and the user stores. It turns
-// requests into their commands, and their errors into those of package admin.
+// Package backend implements the interfaces of the admin API with the node, the broker, the history and the user stores. It turns API
+// requests into commands for these parts, and the parts' errors into those of package admin.
 package backend
 
 import (

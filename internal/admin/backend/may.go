@@ -12,7 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// may reports whether a client may publish or subscribe. It asks the source that would decide about the client's login.
+// may reports whether a client may publish or subscribe. It asks the source of users (such as users.toml or a database) that would decide
+// about the client's login.
 func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer, err error) {
 	q := users.Question{User: asked.User, Client: asked.Client, Subscribe: asked.Subscribe, Topic: asked.Topic, QoS: asked.QoS, Retain: asked.Retain}
 	q.Plain = p.Node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))

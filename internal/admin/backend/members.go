@@ -67,7 +67,7 @@ func changeError(err error) error {
 	return fmt.Errorf("%w: %w", admin.ErrNoChange, err)
 }
 
-// levels gives the admin API access to the node's level.
+// levels gives the admin API access to the machine level, which is the version of the state machine's rules.
 type levels struct{ *Parts }
 
 // Status implements admin.Level.

@@ -33,7 +33,7 @@ func (q workQueues) Order(ctx context.Context, cmd replica.Command) (replica.Out
 		if set.AtLimit == replica.RefuseNew {
 			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`", admin.ErrLevel, level.Shares)
 		}
-		set.AtLimit = 0 // below that level all queues drop, and the state machine does not know this setting
+		set.AtLimit = 0 // below level.Shares every full queue drops messages, and the state machine does not know this setting
 	}
 	return q.order(ctx, cmd)
 }

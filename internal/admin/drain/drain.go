@@ -22,8 +22,8 @@ import (
 // confirmTimeout is how long one step of a drain waits for the cluster.
 const confirmTimeout = 5 * time.Second
 
-// Offloader decides which clients must leave. Its zero value sends none away. It outlives the node's parts, so that a drain continues
-// after an internal restart.
+// Offloader decides which clients must leave this node. Its zero value sends none away. It is kept when the node restarts within its
+// process, so that a drain continues.
 type Offloader struct {
 	mu       sync.Mutex
 	rate     int       // clients to send away each second; 0: no drain; mu guards all fields
@@ -31,7 +31,7 @@ type Offloader struct {
 	stay     *int      // clients left after the last step of the drain; nil before the first step
 	problem  string    // why the disconnections are not ordered yet, or ""
 	targets  targets   // empty unless the node drains or is near a limit
-	fallback string    // the server reference for drained clients if there is no target
+	fallback string    // the MQTT Server Reference for drained clients if no other node can take them
 }
 
 // Drain begins to drain the node, or changes the rate.
@@ -85,7 +85,7 @@ func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 type Node struct {
 	Load func() Load
 	Shed func(most int, redirect broker.Redirect) (stay int)
-	// Confirm returns an error unless the cluster orders what this node submits, such as the ends of connections.
+	// Confirm returns nil once the cluster has ordered what this node has submitted, such as its clients' disconnections.
 	Confirm func(context.Context) error
 	// Others returns the loads of the other nodes that answer.
 	Others func(context.Context) []Load
@@ -144,7 +144,7 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 		o.targets = targetsOf(others)
 	}
 	if o.rate > 0 && !slices.ContainsFunc(others, func(l Load) bool { return l.Reference != "" }) {
-		o.fallback = own.Reference // no other node has a reference, so this node's must name a load balancer or another cluster
+		o.fallback = own.Reference // no other node advertises an address, so this node's must name a load balancer or another cluster
 	}
 	switch {
 	case o.rate > 0 && !time.Now().Before(o.from):

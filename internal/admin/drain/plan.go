@@ -8,14 +8,14 @@ import (
 
 // Fractions of a node's limits. The gaps between them keep clients from being sent back and forth.
 const (
-	crowded = 0.9 // from this use on, a node sends clients away
-	roomy   = 0.7 // up to this use, a node is a target
-	filled  = 0.8 // all other nodes together fill a target to at most this use
+	crowded = 0.9 // a node that uses this much of a limit sends clients away
+	roomy   = 0.7 // a node that uses at most this much can take clients from others
+	filled  = 0.8 // the other nodes together send it only enough clients to reach this
 )
 
 // Load is a node's report of how much room it has for clients.
 type Load struct {
-	Reference                   string // the address at which clients reach it; "": it is never a target
+	Reference                   string // the address at which clients reach the node; "": no clients are sent to it
 	Ready                       bool
 	Connections, MaxConnections int64
 	QueuedBytes, MaxQueuedBytes int64
@@ -26,8 +26,8 @@ func (l *Load) use() float64 {
 	return max(float64(l.Connections)/float64(max(l.MaxConnections, 1)), float64(l.QueuedBytes)/float64(max(l.MaxQueuedBytes, 1)))
 }
 
-// excess returns how many connections to close in a second: those above the fraction "crowded" of the limit, but at most a hundredth of
-// all. Full queues do not count, since a slow reader would be slow on any node.
+// excess returns how many connections to close in a second: those above the fraction "crowded" of the connection limit, but at most a
+// hundredth of all connections. Full outbound queues do not count, since a slow subscriber would be slow on any node.
 func (l *Load) excess() int {
 	return int(min(max(l.Connections-int64(crowded*float64(l.MaxConnections)), 0), max(l.Connections/100, 1)))
 }

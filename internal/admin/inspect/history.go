@@ -28,7 +28,7 @@ type recentStats struct {
 	history  []Point   // guarded by mu
 }
 
-// Run takes readings until ctx ends.
+// Run samples this node's statistics every two seconds until ctx ends.
 func (c *Cluster) Run(ctx context.Context) {
 	ticker := time.NewTicker(pointEvery)
 	defer ticker.Stop()

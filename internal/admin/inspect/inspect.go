@@ -1,14 +1,14 @@
 // Package inspect shows operators the whole cluster from one node: clients, subscriptions, retained messages and the nodes'
 // statistics. Its types are those of the HTTP API, with EMQX's names where they fit.
 //
-// Sessions, their subscriptions and retained messages are in the replicated state, which this node has. Only a client's own node knows
-// its user, address, rates and the subscriptions of a local session. Those are queried through package rpc, and list.go merges the
-// answers.
+// Sessions, their subscriptions and retained messages are in the replicated state, which this node has. Only a client's own node knows its
+// user, address, rates and, if its session is not persistent, its subscriptions. Those are queried through package rpc, and list.go merges
+// the answers.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. The state is read on the node's apply goroutine, in short steps so that the stream is
-// not delayed (walk.go).
+// All methods may be called from any goroutine. The state is read on the apply goroutine, the one that applies ordered transactions. That
+// is done in short steps, so that messages are not delayed (walk.go).
 package inspect
 
 import (
@@ -52,7 +52,7 @@ type Config struct {
 // Cluster is the cluster as this node can see it.
 type Cluster struct {
 	cfg     Config
-	walking chan struct{} // capacity 1: one walk at a time, however many requests there are
+	walking chan struct{} // capacity 1: one scan of the state at a time, however many requests there are
 	recent  recentStats
 
 	clients       *lister[ClientQuery, Client]
@@ -62,7 +62,7 @@ type Cluster struct {
 	history       *rpc.Question[struct{}, []Point]
 }
 
-// New returns a Cluster, and defines the questions that it asks and answers.
+// New returns a Cluster, and registers the RPCs with which nodes query each other for it.
 func New(cfg Config) *Cluster {
 	c := &Cluster{cfg: cfg, walking: make(chan struct{}, 1)}
 	c.clients = newLister(c, "clients", c.connectedClients(), c.storedClients)

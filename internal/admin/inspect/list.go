@@ -18,7 +18,7 @@ import (
 const (
 	maxLimit = 10_000  // rows of a page
 	maxDepth = 500_000 // rows from the start of a list to the end of the requested page
-	maxKept  = 1 << 21 // keys that a node keeps until their rows are asked for
+	maxKept  = 1 << 21 // sort keys that a node keeps until their rows are asked for
 )
 
 // Paging selects a page of a list.
@@ -65,14 +65,14 @@ type query interface {
 	paging() Paging
 }
 
-// source provides one part of a list from this node's data. Its functions run on the apply goroutine.
+// source provides this node's part of a list. Its functions run on the goroutine that applies transactions.
 type source[Q, R any] struct {
 	scan func(m *replica.Machine, q *Q, goOn func() bool, found func(key))
 	row  func(m *replica.Machine, k key) *R // nil if the row has disappeared since the scan
 }
 
-// lister builds a list of rows R from one part on each node and one part in the replicated state. It first merges only the keys of
-// each part's first rows, and then fetches only the rows of the page. So the last page costs little more than the first.
+// lister builds a list of rows of type R from several parts: one from each node, and one from the replicated state. It first merges only
+// the sort keys of each part's first rows, and then fetches only the rows of the page. So the last page costs little more than the first.
 type lister[Q query, R any] struct {
 	cluster *Cluster
 	local   source[Q, R]
@@ -84,14 +84,14 @@ type lister[Q query, R any] struct {
 	kept []*keptSelection // oldest first; guarded by mu
 }
 
-// selection holds the first keys of one node's part of a list.
+// selection holds the sort keys of the first rows of one node's part of a list.
 type selection struct {
-	Ticket uint64 // identifies the selection in an excerpt
+	Ticket uint64 // names this selection in a later request for its rows
 	Count  int    // how many rows the whole part has
 	Keys   []byte
 }
 
-// excerpt asks for rows of a selection.
+// excerpt asks a node for some of the rows whose keys it has sent in a selection.
 type excerpt struct {
 	Ticket     uint64
 	Skip, Take int
@@ -172,7 +172,7 @@ func (l *lister[Q, R]) scan(ctx context.Context, s source[Q, R], q *Q) (keys []k
 	return t.sorted(), t.count, err
 }
 
-// read returns rows of a part, and the index at which the last one was read.
+// read returns rows of a part, and the stream's index at the time when the last one was read.
 func (l *lister[Q, R]) read(ctx context.Context, s source[Q, R], keys []key, e *excerpt) (rows []*R, index uint64, err error) {
 	if e.Skip < 0 || e.Take < 0 || e.Take > maxLimit || e.Skip > len(keys)-e.Take {
 		return nil, 0, errors.New("too many lists are asked for at a time; try again")

@@ -38,7 +38,7 @@ type Properties struct {
 
 const (
 	maxPayloadLimit = 64 << 10
-	shownProperties = 4 << 10 // bytes, beyond the limit for the payload
+	shownProperties = 4 << 10 // bytes of properties that are shown, in addition to the payload's limit
 )
 
 // Payloads says how much of the payloads and properties of messages is shown.

@@ -81,7 +81,7 @@ func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(s
 	}
 }
 
-// visit calls found if a subscription matches the query, and reports whether to continue.
+// visit calls the function found if a subscription matches the query, and reports whether to continue.
 func (q *SubscriptionQuery) visit(client string, s replica.Subscription, goOn func() bool, found func(key)) bool {
 	if q.matches(s) {
 		found(key{text: s.Filter, client: client})
@@ -89,7 +89,7 @@ func (q *SubscriptionQuery) visit(client string, s replica.Subscription, goOn fu
 	return goOn()
 }
 
-// localSubscriptions returns the source of the subscriptions of local sessions, which only this node has.
+// localSubscriptions returns the source of the subscriptions of sessions that are not replicated, which only this node has.
 func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	self, b := c.cfg.Members.Self(), c.cfg.Broker
 	return source[SubscriptionQuery, Subscription]{

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// debounce is how long a problem with kind.brief must last before it is logged, and how long any problem must be gone before its end is
-	// logged. So a problem that keeps coming and going makes only two log lines.
+	// debounce is how long a problem that is normal for a moment (kind.brief) must last before it is logged, and how long any problem must
+	// be gone before its end is logged. So a problem that keeps coming and going makes only two log lines.
 	debounce = 10 * time.Second
 
 	// For each kind, logBurst new problems are logged at once, and then one every logEvery. An end is logged only if the beginning
@@ -88,7 +88,8 @@ func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
 // ownerName matches a client id or user name in the text of a loss.Owner.
 var ownerName = regexp.MustCompile(`\b(client|user) "((?:[^"\\]|\\.)*)`)
 
-// hideTokens masks client ids and user names that look like tokens. It must guess, since only the client's own node knows.
+// hideTokens masks client ids and user names that look like access tokens. It must guess, since only the node that the client logged in to
+// knows whether they are secret.
 func hideTokens(text string) string {
 	return ownerName.ReplaceAllStringFunc(text, func(match string) string {
 		kind, name, _ := strings.Cut(match, `"`)

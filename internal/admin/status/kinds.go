@@ -68,7 +68,7 @@ type check struct {
 	unnamed int   // how many of its problems exceed maxSubjects
 }
 
-// maxSubjects is how many problems of one kind a node names. One more entry says how many are left out.
+// maxSubjects is how many problems of one kind a node lists. One more entry says how many are left out.
 const maxSubjects = 20
 
 // all returns the problems of all kinds.
@@ -95,7 +95,8 @@ func (l *check) mayName() bool {
 	return false
 }
 
-// report adds a problem of the current kind if the condition holds. The subject is "" for the node itself.
+// report adds a problem of the current kind if the condition holds. The subject names what has the problem, such as a queue or a member; it
+// is "" for the node itself.
 func (l *check) report(holds bool, subject, format string, args ...any) {
 	if holds && l.mayName() {
 		l.found = append(l.found, l.kind.problem(l.Member, subject, fmt.Sprintf(format, args...)))
@@ -110,7 +111,7 @@ func (l *check) growth(name string, value uint64) uint64 {
 	return l.past.growth(key{l.kind.name, name}, value, l.now)
 }
 
-// reportGrowth reports a problem if a counter has recently grown by more than tolerated. The text says what the counter counts.
+// reportGrowth reports a problem if a counter has recently grown by more than the tolerated amount. The text says what the counter counts.
 func (l *check) reportGrowth(subject string, value, tolerated uint64, text string) {
 	span := " lately"
 	if l.past == nil { // without earlier values, the time of the events is unknown

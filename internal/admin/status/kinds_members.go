@@ -67,7 +67,7 @@ var memberKinds = []kind{{
 	name: "declared_dead", alert: "FoxMQNodeDeclaredDead", severity: inspect.Info, cluster: true,
 	title: "a member was declared dead", remedy: "if it was not down, find out why it hung or was cut off",
 	find: func(l *check) {
-		if l.Node.State == "starting" { // at the start, the counts grow as earlier declarations are read from the disk
+		if l.Node.State == "starting" { // the counts of deaths grow while the node replays old ones from its disk
 			return
 		}
 		for _, p := range append([]node.PeerStatus{{Member: l.Member, Deaths: l.Node.Deaths}}, l.Node.Peers...) {
@@ -85,15 +85,15 @@ var memberKinds = []kind{{
 	},
 }}
 
-// member returns the subject of a problem with a member.
+// member returns the text that names a member in reports of problems.
 func member(number int) string { return "member " + strconv.Itoa(number) }
 
-// breaksRules reports whether a peer has ever forked, or has lately sent what no correct node sends.
+// breaksRules reports whether a peer has ever forked (signed two conflicting events), or has lately sent what no correct node sends.
 func (l *check) breaksRules(p *gossip.PeerStatus, seen *node.PeerStatus) bool {
 	return l.growth(member(p.Member)+" breaches", p.Malformed+p.Breaches+seen.BadSignatures) > 0 || seen.Forks > 0
 }
 
-// throttledTooLong is how long a peer must have been slowed down before that is reported.
+// throttledTooLong is how long this node must have rate-limited a peer before that is reported as a problem.
 const throttledTooLong = 10 * time.Second
 
 // offences describes the protocol violations of a peer since this node's start.

@@ -68,15 +68,15 @@ var queueKinds = []kind{{
 	},
 }}
 
-// queue returns the subject of a queue's problems. The queue's losses have the same subject.
+// queue returns the text that names a queue in reports of problems. Reports of the queue's lost messages use the same text.
 func queue(q *replica.QueueView) string { return loss.Owner{Kind: loss.Queue, Name: q.Name}.String() }
 
-// laneUse returns how full a queue's messages or its dead letters are, in per cent of the nearer limit.
+// laneUse returns how full a queue's messages or its dead letters are, in per cent of the limit on count or on bytes, whichever is higher.
 func laneUse(q *replica.QueueView, lane replica.LaneView) int {
 	return max(percent(lane.Waiting+lane.Assigned, int(q.Messages)), percent(lane.Bytes, int(q.Bytes)))
 }
 
-// eachBridge returns a find function that calls find for each bridge.
+// eachBridge returns a function for the field kind.find. That function runs the given check on each bridge.
 func eachBridge(find func(l *check, b *bridge.Status, subject string)) func(*check) {
 	return func(l *check) {
 		for i := range l.Bridges {
@@ -205,8 +205,8 @@ var lossMetrics = []metric{
 	{"Last", "lost_message_timestamp_seconds", "When the last of them was dropped; 0 if none was."},
 }
 
-// lossKinds returns a kind for each reason to drop an acknowledged message. The kind's name begins with dropped_ for an unwanted loss,
-// and with discarded_ for an intended one, such as an expiry. If the reason is a refusal, the name has no prefix.
+// lossKinds returns a kind of problem for each reason to drop an acknowledged message. The kind's name begins with dropped_ for an unwanted
+// loss, and with discarded_ for an intended one, such as an expiry. If the reason is a refusal, the name has no prefix.
 func lossKinds() (all []kind) {
 	for _, reason := range loss.Reasons() {
 		d := reason.Describe()
@@ -258,7 +258,7 @@ func (l *check) losses(d loss.Description) {
 			report(t.String(), t.Count)
 		}
 	}
-	if recent == loss.MaxOwners && others > 0 { // the list of owners is full, so unlisted losses may be recent, too
+	if recent == loss.MaxOwners && others > 0 { // only MaxOwners owners are listed, so unlisted ones may have recent losses, too
 		report("others", others)
 	}
 }

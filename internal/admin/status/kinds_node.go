@@ -101,7 +101,7 @@ var nodeKinds = []kind{{
 }, {
 	name: "order_stalled", alert: "FoxMQOrderStalled", severity: inspect.Critical, after: time.Minute,
 	title: "nothing is ordered", remedy: "see what the other nodes report",
-	find: func(l *check) { // the index is the subject, so the timer restarts whenever the index advances
+	find: func(l *check) { // each index counts as a new problem, so the minute starts again whenever the index advances
 		l.report(l.Node.PoolCount > 0, fmt.Sprint("index ", l.Node.Index), "transactions wait, and none is applied")
 	},
 }, {

@@ -29,8 +29,8 @@ func LogMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap.
 	}
 }
 
-// missing returns a text that names the members which the node does not reach. It returns "" if the node reaches a quorum, or is not a
-// member of that list.
+// missing returns a text that names the members which the node does not reach. It returns "" if the node reaches a quorum, is not a member,
+// or has a newer list of members than l.
 func missing(s node.Status, l *membership.List) string {
 	needed := event.Members(s.Members).Quorum()
 	if s.Connected+1 >= needed || s.List.Number > l.Number || len(s.Peers) == s.Members {

@@ -47,7 +47,8 @@ func (m *Monitor) Run(ctx context.Context) {
 		queues atomic.Int64 // the number of work queues
 	)
 	defer reader.Wait()
-	// Reading the queues needs the apply goroutine. Do it separately, so that other problems are still found if that goroutine is stuck.
+	// The queues can only be read on the goroutine that applies transactions. Wait for it in a separate goroutine, so that other problems
+	// are still found if it is stuck.
 	reader.Go(func() {
 		repeat(ctx, func() time.Duration {
 			var views []replica.QueueView
@@ -108,7 +109,7 @@ const (
 	sampleEvery  = 30 * time.Second
 )
 
-// key identifies a problem, or a counter that a kind watches.
+// key identifies a problem, or a counter that is watched to find a kind of problem.
 type key struct{ kind, subject string }
 
 // counters has the earlier values of counters, oldest first.

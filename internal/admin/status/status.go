@@ -55,7 +55,7 @@ type Status struct {
 	Problems []inspect.Problem `json:"problems"` // nil: the node runs an earlier release
 }
 
-// Store is store.Stats with only a summary of the last scrub, since a list of damage can be very long.
+// Store is store.Stats with only a summary of the last scrub (check of all stored data), since a list of damage can be very long.
 type Store struct {
 	store.Stats
 	Scrub Scrub

@@ -43,7 +43,7 @@ type Caller struct {
 	Role Role   `json:"role" jsonschema:"administrator, viewer or publisher"`
 }
 
-// Owner holds the node's own token.
+// Owner is the caller who presents the node's own token.
 var Owner = Caller{Name: "admin", Role: Administrator}
 
 // prefix begins every generated token, so that a leaked one can be recognised.

@@ -13,7 +13,7 @@ func bridgePath(v *visit, last string) string {
 	return "/v1/bridges/" + segment(v.Query.Get("name")) + "/" + last
 }
 
-// steerBridge returns an action that calls PUT /v1/bridges/<name>/<last>. Its confirmation begins with the word in done.
+// steerBridge returns an action that calls PUT /v1/bridges/<name>/<last>. The confirmation that the user sees is "<done> <name>."
 func steerBridge(last, done string) action {
 	return func(v *visit) (next, outcome string, err error) {
 		return "/bridges", done + " " + short(v.Query.Get("name")) + ".", v.call(http.MethodPut, bridgePath(v, last), nil, nil)
@@ -24,7 +24,8 @@ func refused(v *visit) (any, error) {
 	return get[bridge.Refusals](v, "/v1/bridges/refused", append(v.parameters("name", "cursor"), "limit", pageRows)...)
 }
 
-// changeRefused calls a route for the refused message that the form names, or for all refused messages of the bridge if it names none.
+// changeRefused calls an API route for messages that a bridge's remote system has refused: for the one that the form names, or else for all
+// of the bridge's.
 func changeRefused(v *visit, method, last string, into any) (next string, err error) {
 	if id := v.Query.Get("id"); id != "" {
 		last += "/" + segment(id)

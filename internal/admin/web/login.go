@@ -108,7 +108,8 @@ const (
 	maxTokenSessions = 64
 )
 
-// Sessions holds the logins. It is separate from the pages, so that logins survive an internal restart. The zero value is empty.
+// Sessions holds the logins to the web pages. It is separate from the pages' handler, so that logins survive when the node restarts within
+// its process. The zero value is empty.
 type Sessions struct {
 	mu  sync.Mutex
 	all []*session // oldest first; guarded by mu
@@ -116,7 +117,7 @@ type Sessions struct {
 
 type session struct {
 	key     [sha256.Size]byte // hash of the cookie, so that comparing it leaks nothing through timing
-	token   string            // identified again for each request, since it may be revoked
+	token   string            // checked again for each request, since it may be revoked
 	ends    time.Time
 	outcome atomic.Pointer[string] // the result of the last form, until a page has shown it
 }

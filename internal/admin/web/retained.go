@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// The tree shows at most treeLevels levels. For a prefix of more than longTopic bytes it shows only one, since every link repeats the
-// prefix.
+// The tree of topics shows at most treeLevels topic levels. For a prefix of more than longTopic bytes it shows only one level, since every
+// link repeats the prefix.
 const (
 	treeLevels = 8
 	longTopic  = 1024
@@ -39,7 +39,7 @@ func tree(v *visit, prefix string) (top *level, err error) {
 		top = &level{Prefix: prefix, Open: top}
 		top.Scroll, err = get[inspect.Scroll[inspect.Branch]](v, "/v1/topics", "prefix", prefix, "cursor", cursor, "limit", pageRows, "payload_limit", 0)
 		if top.Open != nil {
-			open := strings.TrimSuffix(top.Open.Prefix, "/") // it may be on a later page
+			open := strings.TrimSuffix(top.Open.Prefix, "/") // the expanded branch may be missing from this page of the list
 			if top.Meta.HasNext && !slices.ContainsFunc(top.Data, func(b inspect.Branch) bool { return b.Topic == open }) {
 				top.Data = append(top.Data, inspect.Branch{Name: open[len(prefix):], Topic: open})
 			}

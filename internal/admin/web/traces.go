@@ -113,7 +113,7 @@ func newWaterfall(m trace.Message) *waterfall {
 	return w
 }
 
-// graphWindow is how many events static/graph.js gets at a time.
+// graphWindow is how many hashgraph events the browser's script, static/graph.js, gets at a time.
 const graphWindow = 240
 
 // graphEvents forwards the hashgraph from the API to static/graph.js, which draws it.

@@ -54,13 +54,14 @@ func removeUser(v *visit) (next, outcome string, err error) {
 	return "/users", "Removed the user " + short(name) + ".", v.call(http.MethodDelete, "/v1/users/"+segment(name), nil, nil)
 }
 
-// account is a row of the quotas page.
+// account is a row of the quotas page: what one user, operator or bridge holds of the shared resources.
 type account struct {
 	admin.Account
 	Pools []holding
 }
 
-// holding is an account's use of a pool, measured against its quota, or against the whole pool if it has none.
+// holding is an account's use of one shared resource, such as sessions. It is measured against the account's quota, or against the
+// resource's total if there is no quota.
 type holding struct {
 	Meter   meter
 	Limited bool

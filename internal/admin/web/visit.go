@@ -78,7 +78,7 @@ func (v *visit) Outcome() *string {
 	return v.session.outcome.Swap(nil)
 }
 
-// parameters returns pairs of each name and its value in the query.
+// parameters returns each of the given names, followed by its value in the request's query.
 func (v *visit) parameters(names ...string) (pairs []any) {
 	for _, name := range names {
 		pairs = append(pairs, name, v.Query.Get(name))

@@ -67,7 +67,7 @@ func New(api API, sessions *Sessions) http.Handler {
 		"GET /bridges":       page{"bridges", "Bridges", often, bridges}.serve,
 		"GET /refused":       page{"refused", "Bridges", rarely, refused}.serve,
 
-		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // only the frame of a page, for its refresh
+		"GET /pulse":            func(v *visit) { v.show(http.StatusOK, "failure") }, // no content: refreshes the "not ready" notice
 		"GET /graph/events":     graphEvents,
 		"GET /console/messages": s.watch,
 
