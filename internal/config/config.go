@@ -97,8 +97,8 @@ type Live struct {
 	Help            string `json:"help"`
 }
 
-// ListLive returns the live settings by name. Both arguments point to structs that Resolve has completed: settings has the current values,
-// and started has the values at the node's start.
+// ListLive returns the live settings by name. Both arguments point to structs that Resolve has completed: the first has the current values,
+// and the second the values at the node's start.
 func ListLive(settings, started any) map[string]Live {
 	all, before := map[string]Live{}, fields(started)
 	for i, f := range fields(settings) {

@@ -28,7 +28,7 @@ func (f *field) Set(s string) error {
 	return nil
 }
 
-// reset sets the field to the value of one of its tags. An empty text means the zero value.
+// reset sets the field to the value that one of its struct tags gives, such as the default. An empty text means the zero value.
 func (f *field) reset(s string) {
 	f.value.SetZero()
 	if s == "" {
@@ -108,7 +108,7 @@ func (f *field) hasOff() bool {
 
 func (f *field) isOff() bool { return f.hasOff() && f.value.Int() == Off }
 
-// bound reads one of the field's bounds.
+// bound reads the field's lowest or highest allowed value from its struct tag.
 func (f *field) bound(name string, parse func(string) (int64, error)) int64 {
 	n, err := parse(f.tag.Get(name))
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// kinds has the parser for each value of the tag "is". Kinds without a parser, such as "file", accept any text.
+// kinds has the parser for each value of a setting's struct tag "is". Kinds without a parser, such as "file", accept any text.
 var kinds = map[string]func(string) (any, error){
 	"host:port": parseAddr,
 	"name":      parseName,

@@ -152,8 +152,8 @@ const variablePrefix = "FOXMQ_"
 // FOXMQ_SERVICE_HOST, FOXMQ_PORT_1883_TCP_ADDR and FOXMQ_PORT=tcp://10.0.0.1:1883.
 var injected = regexp.MustCompile(`^[^=]*_SERVICE_(HOST|PORT)|^[^=]*_PORT_\d+_(TCP|UDP|SCTP)|=(tcp|udp|sctp)://`)
 
-// UnknownVariables returns an error for each environment variable that looks like a setting but that nothing reads. The settings are the flags and
-// the names in others.
+// UnknownVariables returns an error for each environment variable that looks like a setting but that nothing reads. The known settings are
+// the flags, and the further names given as the last arguments.
 func UnknownVariables(flags *pflag.FlagSet, environ []string, others ...string) (errs []error) {
 	read := []string{"LOG"} // package logging reads it
 	for _, flag := range append(names(flags), others...) {
