@@ -73,12 +73,12 @@ func (t *Tracer) expire() (claims []claim, idle bool) {
 	return claims, len(t.recordings)+len(t.recent) == 0
 }
 
-// remember keeps a timeline for other nodes to claim, if there is room. The caller holds mu.
+// remember keeps a timeline in Tracer.recent, if there is room, in case another node claims it. The caller holds mu.
 func (t *Tracer) remember(w *Timeline) {
 	if t.recentFull.Load() {
 		return
 	}
-	// While a trace warms up (see start.go), keep half of recent free for the messages that the trace will claim afterwards.
+	// While a trace warms up (see start.go), keep half of t.recent free for the messages that the trace will claim afterwards.
 	for t.expiring.Len() >= maxRecent/2 && slices.ContainsFunc(t.recordings, (*recording).warmsUp) {
 		t.forgetOldest()
 	}

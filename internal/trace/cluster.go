@@ -40,12 +40,12 @@ type Tracer struct {
 
 	active     atomic.Pointer[[]*recording] // recordings that run or stopped less than linger ago; nil if none
 	recentFull atomic.Bool                  // the map recent has maxRecent entries
-	claimed    atomic.Uint64                // the highest stream position in a claim, which this node may not have reached yet
+	claimed    atomic.Uint64                // the highest stream position that a peer wants in a trace; may be ahead of this node
 	serial     atomic.Uint32                // serial number of the last message that has no position in the stream
 
 	mu         sync.Mutex
 	recordings []*recording           // the oldest first; guarded by mu
-	recent     map[key]*Timeline      // timelines that other nodes may still claim; guarded by mu
+	recent     map[key]*Timeline      // timelines that other nodes may still ask to add to a trace; guarded by mu
 	expiring   container.FIFO[expiry] // when the entries of recent expire, oldest first; guarded by mu
 }
 

@@ -13,7 +13,7 @@ import (
 // maxSteps limits the steps of one message in a node's report. A correct node reports fewer.
 const maxSteps = 5*2*maxReceivers + 4*maxEvents + 4
 
-// merge combines the reports into messages, the oldest first. The argument within bounds the time between any two reports.
+// merge combines the nodes' reports into messages, the oldest first. All reports were made within the given duration of each other.
 func merge(reports []*report, within time.Duration) []Message {
 	limit, c := reports[0].Trace.MaxMessages, &clocks{within, map[[2]*report][]flight{}}
 	ordered, messages := map[key][]part{}, []Message{}
@@ -113,14 +113,15 @@ type clocks struct {
 	flights map[[2]*report][]flight
 }
 
-// shift returns the offset that converts times of r, near the time at, to times of the reference, and its uncertainty.
+// shift returns the offset that converts times in the report r to times in the reference report, and its uncertainty. The offset is valid
+// around the given time.
 func (c *clocks) shift(r, reference *report, at time.Duration) (shift, uncertainty time.Duration) {
 	most, least := c.fastest(r, reference, at), -c.fastest(reference, r, at)
 	return (most + least) / 2, (most - least).Abs() / 2
 }
 
-// fastest returns the smallest apparent travel time of an event from one node to the other, allowing for drift up to the time
-// at.
+// fastest returns the smallest apparent travel time of an event from one node to the other. It allows for the clocks' drift between each
+// event and the given time.
 func (c *clocks) fastest(from, to *report, at time.Duration) time.Duration {
 	pair := [2]*report{from, to}
 	if _, known := c.flights[pair]; !known {

@@ -11,7 +11,8 @@ import (
 
 const (
 	maxTraces = 8
-	// linger is how long a message can be claimed, and how long messages are still followed after their trace has stopped.
+	// linger is how long a node keeps a message's steps in case another node asks it to add them to a trace (a claim). It is also how long
+	// messages are still followed after their trace has stopped.
 	linger  = 3 * time.Second
 	keptFor = time.Hour // how long a trace is kept after it has stopped
 )
@@ -46,8 +47,8 @@ func (r *recording) stop() {
 	}
 }
 
-// keep adds a timeline that the trace selects, unless the trace is full, stopped or warming up. It reports whether the trace
-// has the timeline.
+// keep adds a message's timeline that the trace selects, unless the trace is full, stopped or in its warm-up (see start.go). It reports
+// whether the trace has the timeline.
 func (r *recording) keep(w *Timeline) bool {
 	switch {
 	case r.ordered[w.key] != nil || r.unordered[w.key] != nil:

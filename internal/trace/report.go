@@ -32,7 +32,7 @@ type part struct {
 	of *report // set by merge
 }
 
-// readHere returns nil if this node does not have the trace.
+// readHere returns this node's report for a trace, or nil if the node does not have the trace.
 func (t *Tracer) readHere(_ context.Context, name *string) (*report, error) {
 	trace, timelines, found := t.copyOf(*name)
 	if !found {

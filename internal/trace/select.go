@@ -93,7 +93,7 @@ func (r *recording) selectsClient(c Client) bool {
 	return r.ClientID != "" && r.ClientID == c.ID || r.addresses.Contains(c.Address)
 }
 
-// mayWant reports whether a trace selects a message, or another node may claim it. It takes no lock.
+// mayWant reports whether a trace selects a message, or another node may later ask to add it to a trace. It takes no lock.
 func (t *Tracer) mayWant(name string, from Client) bool {
 	for _, r := range t.actives() {
 		selected := r.selectsTopic(name) || r.selectsClient(from)
@@ -104,7 +104,7 @@ func (t *Tracer) mayWant(name string, from Client) bool {
 	return false
 }
 
-// offer gives a message a timeline, and adds that to the traces that select its topic or the client.
+// offer gives a message a timeline, and adds that to the traces that select the message's topic or the client c.
 func (t *Tracer) offer(p *Publication, c Client) {
 	var carrier *graph.Vertex
 	if p.Index != 0 {
@@ -138,7 +138,7 @@ func (t *Tracer) attachTimeline(p *Publication) {
 		w.key = p.key()
 		t.remember(w)
 		for _, r := range t.recordings {
-			if r.ordered[w.key] != nil { // a faster node has already claimed the message
+			if r.ordered[w.key] != nil { // a faster node has already had the message added to this trace
 				r.ordered[w.key] = w
 			} else if r.unordered[waiting] != nil && !r.keep(w) && len(r.ordered) < r.MaxMessages {
 				r.add(w) // the trace was stopped while the message waited to be ordered

@@ -57,7 +57,7 @@ func (w *Timeline) Packed(id event.ID) {
 	w.carriedBy(v)
 }
 
-// carriedBy adds an event, unless it is nil or known. The caller holds tracer.mu.
+// carriedBy records that an event carries the message, unless the event is nil or already recorded. The caller holds tracer.mu.
 func (w *Timeline) carriedBy(v *graph.Vertex) {
 	if v != nil && !slices.Contains(w.events, v) {
 		w.events = append(w.events[max(0, len(w.events)+1-maxEvents):], v)

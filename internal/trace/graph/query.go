@@ -24,7 +24,7 @@ var (
 	ErrNotRecorded = errors.New("no recorded event has this index; only the latest are kept, and only while somebody looks or traces")
 )
 
-// Watch keeps the recorder on for a while. The channel is closed when recording has begun.
+// Watch keeps the recorder on for a while. The returned channel is closed when recording has begun.
 func (r *Recorder) Watch() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,7 +99,7 @@ func (r *Recorder) carrier(index uint64) *Vertex {
 	return *r.applied.At(i)
 }
 
-// Sightings returns the sightings of the latest events.
+// Sightings returns when the latest events left this node or arrived at it.
 func (r *Recorder) Sightings(now time.Time) []Sighting {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -45,7 +45,7 @@ type recording struct {
 	open     []*Vertex               // vertices whose rounds may still change
 }
 
-// NewRecorder returns the recorder of a member. It calls wake when it needs a call of Record.
+// NewRecorder returns the recorder of a member. It calls the function wake when it needs the node's loop to call Record.
 func NewRecorder(self int, wake func()) *Recorder { return &Recorder{self: self, wake: wake} }
 
 // SetMembers starts the graph of a new member list. The argument members has the member number of each slot. Sequence numbers
@@ -160,7 +160,7 @@ func (r *Recorder) decide(round *consensus.Round, now time.Time) {
 	}
 }
 
-// findRounds asks the engine for the rounds of the given vertices, and removes those with a decided round from open.
+// findRounds asks the consensus engine for the rounds of the given vertices, and removes those with a decided round from r.open.
 func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
 	for _, v := range some {
 		switch round := engine.RoundOf(v.id); {
@@ -175,9 +175,9 @@ func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
 	r.open = slices.DeleteFunc(r.open[max(0, len(r.open)-keptEvents):], func(v *Vertex) bool { return v.Round < r.pending })
 }
 
-// inheritRound estimates the round of an event that arrived when its round was already being decided, so that the engine has
-// none for it. It uses the highest round of its parents. That is one too low if the event opened a round without becoming a
-// judge.
+// inheritRound estimates the round of an event that arrived when its round was already being decided, so that the engine has none for it.
+// It uses the highest round of its parents. That is one too low if the event was its creator's first of a new round, and was not elected as
+// one of the events that decide that round's order (its judges).
 func (r *Recorder) inheritRound(v *Vertex) {
 	for _, claim := range v.parents {
 		if parent := r.byID[claim.ID]; parent != nil {
@@ -204,7 +204,7 @@ func (r *Recorder) Applying(e *event.Event, index uint64) {
 	})
 }
 
-// Applied records the first messages of each event among consecutive results.
+// Applied takes the results of consecutively applied transactions, and records the first few messages of each event.
 func (r *Recorder) Applied(results []replica.Result) {
 	r.ifOn(func(time.Time) {
 		for len(results) > 0 {

@@ -65,8 +65,8 @@ type Sighting struct {
 	Before time.Duration // how long before the list was made
 }
 
-// sightings returns the sightings of the latest events and of the judges. Every node lists the judges of a round, so the lists
-// of two nodes overlap.
+// sightings returns the sightings of the latest events and of the judges, the events that consensus has elected to decide a round's order.
+// All nodes have the same judges, so the lists of two nodes overlap.
 func (r *Recorder) sightings(latest int, judges []event.ID, now time.Time) []Sighting {
 	list := make([]Sighting, 0, latest+len(judges))
 	add := func(v *Vertex) {
