@@ -123,7 +123,7 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 		return Place{}, fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	if gone := p.client.gone.Load(); gone != nil && gone.cause != nil && errors.Is(err, client.ErrUncertain) {
-		// Do not return ErrStopped: a program may conclude from it that its message was not sent.
+		// Do not return ErrStopped: a program may wrongly conclude from it that its message was not sent.
 		return Place{}, fmt.Errorf("%w: the server has failed: %w", ErrUncertain, gone.cause)
 	}
 	if err != nil {

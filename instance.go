@@ -164,8 +164,8 @@ func (i *instance) listen() error {
 }
 
 // run runs the parts until ctx ends or one fails, and returns when all their goroutines have ended. The broker stops first and disconnects
-// its clients. The other parts stop when the node is drained, or after drainTimeout. If the node is still reading its disk, it has nothing
-// to drain and its clients wait for it, so all parts stop at once.
+// its clients. The other parts stop when the node has applied what is still pending, or after drainTimeout. If the node is still reading
+// its disk, nothing is pending and its clients are waiting for it, so all parts stop at once.
 func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group, groupCtx := errgroup.WithContext(context.WithoutCancel(ctx))
 	core, stopCore := context.WithCancel(groupCtx)

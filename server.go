@@ -35,7 +35,7 @@ type Server struct {
 	sources   *sources.Sources
 	createdAt time.Time
 
-	// These fields outlive the instances, so that an internal restart keeps operators' changes and logins.
+	// These fields are kept when the node restarts within the process (a new instance), so that operators' changes and logins survive.
 	token     string // the admin token that the node has generated; only Run uses it
 	limits    limits
 	offloader drain.Offloader
@@ -195,7 +195,7 @@ func (s *Server) Addr(listener string) net.Addr {
 // Dial returns a connection to the node within the process, for any MQTT client library. Such a client must log in like any other.
 func (s *Server) Dial(ctx context.Context) (net.Conn, error) { return s.dial(ctx, "") }
 
-// dial connects within the process. If program is not empty, the connection is trusted and needs no login.
+// dial connects within the process. The argument program is the name of a trusted Client, which needs no login, or "" for any other.
 func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
 	switch err := s.inside.Offer(ctx, theirs); {
@@ -341,7 +341,7 @@ func (s *Server) pinPorts(i *instance) {
 	}
 }
 
-// withPortOf returns addr with its port replaced by the port of the address at.
+// withPortOf returns addr with its port replaced by the port of the second argument.
 func withPortOf(addr string, at net.Addr) string {
 	host, _, err := net.SplitHostPort(addr)
 	_, port, errAt := net.SplitHostPort(at.String())

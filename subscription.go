@@ -182,7 +182,8 @@ func subscriptionID(filter string) uint32 {
 	return h.Sum32()%(1<<28-1) + 1
 }
 
-// durableID returns the client id of a durable subscription, which is also the topic on which programs claim the subscription.
+// durableID returns the client id of a durable subscription. The id is also the topic on which programs that open the same subscription
+// settle which of them gets the messages.
 func durableID(name string) string { return programIDs + "durable/" + name }
 
 func checkDurable(name string) error {

@@ -203,7 +203,8 @@ func (i *instance) load() drain.Load {
 	ready, _ := i.Ready()
 	return drain.Load{
 		Reference: o.ServerReference, Ready: ready,
-		// Count only clients that have logged in. Otherwise anybody could get clients redirected by opening many connections.
+		// Count only clients that have logged in. Otherwise anybody could make the node look full, and send its clients away, by opening
+		// many connections.
 		Connections: s.Clients, MaxConnections: int64(o.MaxConnections),
 		QueuedBytes: s.QueuedBytes, MaxQueuedBytes: int64(o.MaxQueuedBytesTotal),
 	}

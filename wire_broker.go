@@ -138,7 +138,7 @@ func (g fileUsers) Authenticate(ctx context.Context, from netip.Addr, user strin
 // askSources authenticates a login with the user sources and the cluster's users. It returns broker.ErrPass for a user who is in
 // users.toml, or whom no source knows.
 func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
-	if !i.clusterUsers.Knows(a.User) { // the password check of a cluster user may queue for longer
+	if !i.clusterUsers.Knows(a.User) { // no timeout for the cluster's users: their password check may wait long for its turn
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, i.options.ConnectTimeout)
 		defer cancel()

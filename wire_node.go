@@ -24,7 +24,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// openHistory opens the store of the ordered stream. The function now returns the cluster's time.
+// openHistory opens the store of the ordered stream. Its argument is a function that returns the cluster's time.
 func (i *instance) openHistory(now func() int64) *history.Store {
 	dir, log := filepath.Join(i.id.DataDir, store.HistoryDir), i.log.Named("history")
 	i.historySettings = historySettings(i.options, dir, log)
@@ -103,8 +103,8 @@ func openStore(o *Options, id *identity.Identity, log *zap.Logger) (*store.Store
 	return s, nil
 }
 
-// saveIdentity records in the data directory which node owns it. If addresses have changed, it also marks the directory so that the
-// first release refuses it, since that release would not recognize it.
+// saveIdentity records in the data directory which node owns it. If members' addresses have changed, it also marks the directory so that
+// FoxMQ's first release refuses to open it, since that release would not recognize the directory as this node's.
 func saveIdentity(s *store.Store, id *identity.Identity) error {
 	return errors.Join(s.SetMoved(id.Moved()), id.Save())
 }
