@@ -12,7 +12,7 @@ import (
 // asideMark begins the suffix of a directory that was set aside.
 const asideMark = "aside-"
 
-// maxAside is how many set-aside directories are kept, besides the last one that the node used.
+// maxAside is how many set-aside directories are kept, besides the last one with which the node took part in its cluster.
 const maxAside = 2
 
 // SetAside moves the contents of a data directory aside for inspection and returns the new path: dir, ".aside-" and the suffix. If
@@ -42,9 +42,9 @@ func rename(dir, to string) error {
 	return os.Rename(dir, to)
 }
 
-// contents lists what a store has in its directory, in the order in which it is moved. Other files, such as lost+found, stay. If a
-// crash interrupts the move, Open must find a damaged or a new directory. So the state goes first, then the files that a new
-// directory must not have, and the version last.
+// contents lists what a store has in its directory, in the order in which it is moved. Other files, such as lost+found, stay. If a crash
+// interrupts the move, Open must take what is left for damaged or for new, never for intact data. So the state file goes first, then the
+// files that a new directory must not have, and the file VERSION last.
 var contents = []string{
 	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch, nameInstall, HistoryDir, IdentityFile, nameVersion,
 }
@@ -68,8 +68,8 @@ func moveAll(names []string, from, to string) error {
 	return nil
 }
 
-// pruneAside removes the oldest set-aside directories beyond maxAside. The last one that was used always stays, since it may be all
-// that is left of the cluster's data.
+// pruneAside removes the oldest set-aside directories beyond maxAside. The last one with which the node took part in its cluster always
+// stays, since it may be all that is left of the cluster's data.
 func pruneAside(path string) error {
 	all, err := withPrefix(path)
 	if err != nil {

@@ -21,9 +21,11 @@ type Checkpoint struct {
 	Full bool
 	// Proof lets peers verify the checkpoint. It may be nil.
 	Proof []byte
-	// Begins means that the log before Segment is obsolete: all of it is removed, despite Config.KeepBytes and any Tail.
+	// Begins means that the log before Segment is obsolete: all of it is removed, even what Config.KeepBytes or an open Tail would keep for
+	// peers.
 	Begins bool
-	// Untrimmed makes Commit keep the old segments. Call Trim before the next Commit. With Begins, Open removes them too.
+	// Untrimmed makes Commit keep the old segments; call Trim before the next Commit. If Begins is set too, the next Open also removes
+	// them.
 	Untrimmed bool
 }
 
@@ -94,7 +96,7 @@ func (s *Store) Trim() {
 	s.stepped("log trimmed")
 }
 
-// tailBytes returns the present limit of a Tail in bytes.
+// tailBytes returns how many bytes of log may now be kept for a peer that reads the log after an older checkpoint (a Tail).
 func (s *Store) tailBytes() int64 {
 	if free := diskFree(s.cfg.Dir); free >= 0 {
 		return min(s.cfg.TailBytes, free/2)

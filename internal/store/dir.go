@@ -15,11 +15,11 @@ const (
 	nameLog     = "log"          // segments, and the bases of checkpoints that may still be needed
 	nameFetch   = "fetch"        // a checkpoint being fetched: its state.db and, once that is complete, its log
 	nameInstall = "INSTALL"      // marks that fetch is complete and must replace state.db and log
-	nameUnused  = "UNUSED"       // the node has appended nothing of its own yet
+	nameUnused  = "UNUSED"       // exists until the node first appends an event that it created
 	nameNotes   = "EPOCH"        // the data of SetNotes, which checkpoints do not replace
-	nameProofs  = "CERTIFICATES" // proofs of the last checkpoints
+	nameProofs  = "CERTIFICATES" // data with which peers verify the last checkpoints
 
-	nameRestoring = "restoring" // new contents of a Replacement
+	nameRestoring = "restoring" // new contents that are being built to replace the present ones (see Replace)
 	nameRestored  = "restored"  // new contents that are complete, and are being moved into place
 	nameReplaced  = "replaced"  // old contents, being moved out
 )
@@ -53,8 +53,9 @@ func lockDir(dir string) (lock *os.File, err error) {
 
 const whatIsDirectory = "it is a directory"
 
-// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. It skips files that SetAside does not move,
-// and files without which a node must not start. The code that reads those files checks them.
+// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. That error makes the node set the data
+// aside and start empty. So checkKinds skips files that SetAside does not move, and files that a node must not lose that way. The code that
+// reads those files checks them.
 func checkKinds(dir string) error {
 	for _, name := range []string{nameLog, nameFetch} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && !info.IsDir() {
@@ -105,8 +106,9 @@ func ReadNotes(dir string) ([]byte, error) {
 	return notes, nil
 }
 
-// SetNotes replaces and syncs the notes: opaque bytes that outlive checkpoints and installs. It also resets Recovered.Copied for the
-// next Open, so the notes must record whether the directory is a copy. It is called by one goroutine at a time.
+// SetNotes replaces and syncs the notes: the caller's opaque bytes, which stay when a checkpoint is committed or installed. After it, the
+// next Open no longer reports that the directory is a copy (Recovered.Copied), so the notes must record that. It is called by one goroutine
+// at a time.
 func (s *Store) SetNotes(notes []byte) error {
 	err := writeSummed(OS(), filepath.Join(s.cfg.Dir, nameNotes), notes)
 	if err == nil && s.recovered.Copied {

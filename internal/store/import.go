@@ -26,11 +26,11 @@ type Import struct {
 	records  uint64   // number of committed records
 	batch    []change // not committed yet
 	size     int      // bytes of batch
-	done     func()   // lets Store.Purge touch the files again
+	done     func()   // lets Store.Purge, which erases old data, change the files again
 }
 
-// NewImport starts to collect the checkpoint with the given identity, or resumes an earlier attempt; parts of other
-// checkpoints are removed. There can be one Import at a time. The caller must close it.
+// NewImport starts to collect a checkpoint, or resumes an earlier attempt with the same identity (bytes by which the caller names the
+// checkpoint). Parts of other checkpoints are removed. There can be one Import at a time. The caller must close it.
 func (s *Store) NewImport(identity []byte) (*Import, error) {
 	if s.installed.Load() {
 		return nil, ErrInstalled
@@ -213,7 +213,7 @@ func writeMarker(dir string) error {
 	return files.Write(files.File{Path: filepath.Join(dir, nameInstall), Data: []byte(firstVersion), Mode: 0o600})
 }
 
-// finishInstall installs the fetched checkpoint if there is a marker. It can be interrupted at any point and repeated.
+// finishInstall installs the fetched checkpoint if writeMarker has marked it as complete. It can be interrupted at any point and repeated.
 func finishInstall(dir string, stepped func(string)) error {
 	marker := filepath.Join(dir, nameInstall)
 	if !exists(marker) {

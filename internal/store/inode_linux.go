@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stableInodes lists the file systems on which a file keeps its inode number. On others, such as shared folders of virtual machines,
-// it may change after a restart, and every node would take its data for a copy.
+// stableInodes lists the file systems on which a file keeps its inode number. On others, such as shared folders of virtual machines, it may
+// change after a restart, and the node would wrongly conclude that its data directory was restored from a copy.
 var stableInodes = []uint32{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC,
 	unix.OVERLAYFS_SUPER_MAGIC, zfsMagic,

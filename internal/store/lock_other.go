@@ -4,7 +4,7 @@ package store
 
 import "os"
 
-// largestMap is 0, so that bbolt chooses the size of the map. On Windows the file would grow to the map's size at once.
+// largestMap is 0, so that bbolt chooses the size of the state file's memory map. On Windows the file would grow to the map's size at once.
 const largestMap = 0
 
 // lockFile does nothing on this system. bbolt's own lock on the state file keeps other processes out.

@@ -49,7 +49,8 @@ type segment struct {
 	failed bool  // a sync failed, so that its data cannot be trusted; guarded by Log.mu
 }
 
-// Log is an append-only log of opaque records in numbered segments, with the bases of checkpoints. docs/disk.md describes the files.
+// Log is an append-only log of opaque records in numbered files (segments). It also stores each checkpoint's base, the consensus snapshot
+// from which the log is replayed. docs/disk.md describes the files.
 //
 // # Concurrency
 //
@@ -75,7 +76,7 @@ type Log struct {
 	mu        sync.Mutex
 	segments  []*segment         // oldest first; guarded by mu
 	stats     LogStats           // guarded by mu; the method Stats computes the remaining fields
-	tails     map[*Tail]struct{} // guarded by mu
+	tails     map[*Tail]struct{} // readers for which old segments are kept; guarded by mu
 	tailBytes int64              // most bytes of log that a Tail may keep; guarded by mu
 	trimmed   uint64             // segment number given to the last Trim; guarded by mu
 }
@@ -226,8 +227,9 @@ func (l *Log) encodeBatch(records []Record) error {
 	return nil
 }
 
-// Rotate starts a new segment, if necessary, and returns its number. Everything appended so far is in earlier segments. The result is
-// never the segment of the last checkpoint, whose base must stay until the next one is committed.
+// Rotate starts a new segment, if necessary, and returns its number. Everything appended so far is in earlier segments. The result is never
+// the segment of the last checkpoint: bases are stored by segment number, and that checkpoint's base must not be overwritten before the
+// next checkpoint is committed.
 func (l *Log) Rotate() (segment uint64, err error) {
 	if l.checkpoint > 0 && l.emptySegment() == l.checkpoint {
 		if err := l.append(nil); err != nil { // write only a header, so that the segment numbers have no gap

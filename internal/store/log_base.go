@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// The format of a base: a header and the data.
+// The format of a base file, which holds a checkpoint's consensus snapshot: a header and the data.
 const (
 	baseMagic      = "FoxMQbas"
 	baseVersion    = 1

@@ -21,10 +21,10 @@ type removed struct {
 	Foreign  uint64   // first segment of another cluster, removed with those after it; 0: none
 }
 
-// openLog opens or creates the log, and checks all of it. From is the segment that the checkpoint names, 0 or 1 if there is none. Damaged
-// segments before it are removed, since they only serve peers that lag. An unfinished record at the end is cut. If valid records follow a
-// damaged part, the error is a *CorruptError, and setAside can cut the log there. Everything that remains is synced, since it may be sent
-// to peers.
+// openLog opens or creates the log, and checks all of it. The argument from is the first segment after the checkpoint, 0 or 1 if there is
+// no checkpoint. Damaged segments before it are removed, since they only serve peers that lag. An unfinished record at the end is cut. If
+// valid records follow a damaged part, the error is a *CorruptError, and setAside can cut the log there. Everything that remains is synced,
+// since it may be sent to peers.
 func openLog(cfg LogConfig, from uint64) (_ *Log, t removed, err error) {
 	defer annotate(&err, "open the log")
 	cfg.FlushInterval = cmp.Or(cfg.FlushInterval, defaultFlush)
@@ -87,7 +87,7 @@ func (cfg LogConfig) prepare() error {
 	return err
 }
 
-// inspect examines all segments, and returns those before from as old and the others as live.
+// inspect examines all segments. It returns those with a number below the argument from as old, and the others as live.
 func (cfg LogConfig) inspect(from uint64) (old, live []inspected, err error) {
 	all, err := inspectAll(cfg.FS, cfg.Dir)
 	if err != nil {
@@ -135,7 +135,7 @@ func (cfg LogConfig) cut(bad []inspected) (int64, error) {
 	return bytes, errors.Join(f.Truncate(first.whole), f.Close())
 }
 
-// setAside cuts a log for which openLog returned a *CorruptError at the damage, and copies the rest to the directory corrupt. It
+// setAside cuts a log at the damage for which openLog returned a *CorruptError. It keeps a copy of the affected segments in asideDir, and
 // returns the number of bytes cut.
 func setAside(cfg LogConfig, from uint64) (bytes int64, err error) {
 	defer annotate(&err, "set corrupt segments aside")

@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-// Replay calls f with every record from that segment on, oldest first, and stops at the first error of f, which it
+// Replay calls f with every record of the given segment and all later ones, oldest first. It stops at the first error of f, which it
 // returns. f may keep the record.
 func (l *Log) Replay(from uint64, f func(record []byte) error) error {
 	return l.read(func(s *segment) bool { return s.number >= from }, f)

@@ -17,8 +17,8 @@ type FoundLog struct {
 	Aside    int64    // number of bytes copied aside
 
 	PowerCut bool      // a power loss explains the damage: the data was not synced
-	Short    bool      // the log is shorter than the file SYNCED says
-	Synced   time.Time // when the synced end was last recorded; zero: unknown
+	Short    bool      // the log ends before the position that was recorded as synced (file SYNCED)
+	Synced   time.Time // when that position was last recorded; zero: unknown
 }
 
 // OpenLog opens or creates the log. Checkpoint is the segment that the last checkpoint names, 0 if there is none. If its base is

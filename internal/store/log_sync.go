@@ -14,7 +14,7 @@ import (
 type LogStats struct {
 	Bytes        int64         // size of all segments
 	Segments     int           // number of segments
-	Tail         int64         // part of Bytes that a Tail keeps
+	Tail         int64         // part of Bytes that is kept for readers of the log after a checkpoint (see Tail)
 	Segment      uint64        // number of the newest segment; 0: none
 	Unsynced     int64         // bytes that a power loss could destroy
 	LastSync     time.Duration // duration of the last sync
@@ -43,8 +43,8 @@ func (l *Log) Stats() LogStats {
 	return st
 }
 
-// syncActive syncs the active segment up to end; the new data becomes valid only afterwards. After a failure the segment is not used
-// any more: the kernel may have dropped data, and a later sync would not report it.
+// syncActive syncs the segment being written, up to the offset end; the new data becomes valid only afterwards. After a failure the segment
+// is not used any more: the kernel may have dropped data, and a later sync would not report it.
 func (l *Log) syncActive(end int64) error {
 	s := l.active
 	start := time.Now()
@@ -66,7 +66,7 @@ func (l *Log) syncActive(end int64) error {
 
 // run syncs new data every FlushInterval until ctx ends. Failures are retried, and reported by Stats.
 func (l *Log) run(ctx context.Context) error {
-	var record <-chan time.Time // fires when the synced end is to be recorded; nil: nothing to record
+	var record <-chan time.Time // fires when it is time to write down how far the log is synced; nil: nothing to write
 	for {
 		select {
 		case <-ctx.Done():

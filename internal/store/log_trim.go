@@ -10,8 +10,9 @@ import (
 // maxKept limits the number of old segments kept for lagging peers. With little traffic, very many would fit into KeepBytes.
 const maxKept = 1024
 
-// Trim is called after a checkpoint that names the given segment, and removes older segments and bases. It keeps the newest of those
-// segments, up to KeepBytes, and all that a Tail needs. After WriteFirstBase it keeps none. It may run during Append.
+// Trim is called after a checkpoint from which the log continues at the given segment, and removes older segments and bases. It keeps the
+// newest of those segments, up to KeepBytes, and all that an open reader (a Tail) needs. It keeps none if the checkpoint made the older log
+// obsolete (WriteFirstBase). It may run during Append.
 func (l *Log) Trim(segment uint64) error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
@@ -28,8 +29,8 @@ func (l *Log) Trim(segment uint64) error {
 	return nil
 }
 
-// removable returns the segments before the given one that need not be kept, oldest first. It also clears the flag failed of the old
-// segments that stay.
+// removable returns the segments before the given one that need not be kept, oldest first. For the old segments that stay, it also clears
+// the mark of a failed sync (segment.failed).
 func (l *Log) removable(before uint64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()

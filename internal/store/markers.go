@@ -41,7 +41,7 @@ func (s *Store) markUsed() error {
 // were appended: after another boot they may be lost.
 const nameUnsynced = "UNSYNCED"
 
-// unsure reports whether a power loss may have destroyed urgent records appended with Flush.
+// unsure reports whether a power loss may have destroyed urgent records that were waiting for the background sync (durability Flush).
 func (s *Store) unsure() (bool, error) {
 	boot, err := readFile(s.cfg.FS, s.unsyncedPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -105,7 +105,7 @@ func (s *Store) copied() bool {
 	return err == nil && id != "" && id != string(stored)
 }
 
-// markInode writes the file PLACE before urgent records are appended. It does nothing after its first success.
+// markInode writes the file nameInode (PLACE) before urgent records are appended. It does nothing after its first success.
 func (s *Store) markInode() error {
 	if s.inodeMarked {
 		return nil

@@ -13,11 +13,11 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// namePurged is the file that stores the argument mark of the last complete Purge. It is in the log's directory, so that it is removed when
-// the data is replaced.
+// namePurged is the file that stores the number (mark) by which the caller identified the last complete Purge. It is in the log's
+// directory, so that it is removed when the data is replaced.
 const namePurged = "PURGED"
 
-// ErrBusy means that a Purge has to wait for a View, an Import or a scrub.
+// ErrBusy means that a Purge has to wait until a checkpoint is no longer being read (View), fetched (Import) or verified (Scrub).
 var ErrBusy = errors.New("a checkpoint is being read or fetched")
 
 // use keeps Purge from changing the state file and a fetched checkpoint until done is called. Calling done again has no effect.
@@ -37,9 +37,10 @@ func (s *Store) Purged() uint64 {
 
 func (s *Store) purgedPath() string { return filepath.Join(s.cfg.Dir, nameLog, namePurged) }
 
-// Purge removes the data from before the last checkpoint: older segments and bases, even if a Tail keeps them, deleted records in the free
-// pages of the state file, and an abandoned Import. Then it stores mark, a number other than 0 by which the caller identifies this purge.
-// It must not run during a Commit, nor after one that failed. After an error it may be called again.
+// Purge removes the data from before the last checkpoint: older segments and bases, even if a peer still reads them through a Tail, deleted
+// records in the free pages of the state file, and a partly fetched checkpoint that was abandoned. Then it stores mark, a number other than
+// 0 by which the caller identifies this purge. It must not run during a Commit, nor after one that failed. After an error it may be called
+// again.
 func (s *Store) Purge(ctx context.Context, mark uint64) error {
 	if s.installed.Load() {
 		return ErrInstalled

@@ -57,8 +57,8 @@ func (r *Replacement) Finish() (aside string, err error) {
 	return aside, nil
 }
 
-// exchange moves the old contents out and the new ones in. Each step may have been done before a crash. VERSION, which
-// every data directory has, is moved in first: until then, everything in the directory is old.
+// exchange moves the old contents out and the new ones in. Each step may have been done before a crash. The new file VERSION is moved in
+// first, so a repeated call can tell: until VERSION has moved, everything in the data directory is old.
 func (r *Replacement) exchange() (aside string, err error) {
 	restored, replaced := filepath.Join(r.dir, nameRestored), filepath.Join(r.dir, nameReplaced)
 	if err := r.move(nil, r.dir, restored, "whole"); err != nil {

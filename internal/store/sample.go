@@ -39,7 +39,7 @@ func ReadSample(dir string) (Sample, error) {
 	return sampleLog(OS(), log)
 }
 
-// relists is how often to list the log again after a file has disappeared, since an open store removes old files.
+// relists is how many times the log's files are listed again if one has disappeared, since an open store removes old files.
 const relists = 10
 
 func sampleLog(files FS, dir string) (s Sample, err error) {

@@ -172,8 +172,8 @@ func (r *scrub) pause(read int) error {
 	return r.ctx.Err()
 }
 
-// scrubPeriodically scrubs until the context ends, which is not an error. With StopOnDamage it returns an error when the state is
-// damaged. A damaged log is only reported, since the next checkpoint replaces it.
+// scrubPeriodically scrubs until the context ends, which is not an error. With StopOnDamage it returns an error when the state is damaged.
+// A damaged log is only reported, since the next checkpoint makes that part of the log unnecessary.
 func (s *Store) scrubPeriodically(ctx context.Context) error {
 	for pace.Sleep(ctx, s.cfg.ScrubInterval) {
 		report, err := s.Scrub(ctx, s.cfg.ScrubRate)

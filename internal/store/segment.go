@@ -50,7 +50,7 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("%s is corrupt at byte %d: %s", e.Path, e.Offset, e.What)
 }
 
-// Hint says what to do if no peer has the data.
+// Hint tells the operator what to do about the damage if no peer has the data.
 func (e *CorruptError) Hint() string {
 	dir := filepath.Dir(e.Path)
 	if filepath.Base(dir) == nameLog {
@@ -81,8 +81,8 @@ func numbered(name, suffix string) (uint64, bool) {
 	return n, err == nil && n > 0 && fmt.Sprintf("%08d", n) == digits
 }
 
-// appendHeader appends a segment's header. Prior is the number of valid bytes in the previous segment. Any further bytes there are left
-// over from a failed Append.
+// appendHeader appends a segment's header. The argument prior is the number of valid bytes in the previous segment. Any further bytes there
+// are left over from a failed Append.
 func appendHeader(dst []byte, number uint64, prior int64) []byte {
 	start := len(dst)
 	dst = append(dst, segmentMagic...)

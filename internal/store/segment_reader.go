@@ -57,7 +57,7 @@ func (r *segmentReader) next() ([]byte, error) {
 	return framed[frameSize:], nil
 }
 
-// bytes returns the next n bytes, which must exist. It allocates no more than the file can fill.
+// bytes returns the next n bytes, which must exist. It never allocates more than the size of the rest of the file.
 func (r *segmentReader) bytes(n int64) ([]byte, error) {
 	if r.at < r.from || r.at+n > r.from+int64(len(r.window)) {
 		size := min(max(n, readAhead), r.end-r.at)

@@ -182,9 +182,9 @@ func (s *state) header(tx *bbolt.Tx) (header, error) {
 // change is a record in stored form; a nil value deletes it.
 type change struct{ key, value []byte }
 
-// commit writes the changes, which must be sorted by key, and the header in one synced transaction, and sets the
-// header's number of records. If all is true, the changes replace the whole tree without reading it. After an error the
-// transaction may or may not have happened.
+// commit writes the changes, which must be sorted by key, and the header in one synced transaction, and sets the header's number of
+// records. If the argument all is true, the changes replace all records, and the old ones are not read. After an error the transaction may
+// or may not have happened.
 func (s *state) commit(changes []change, h header, all bool) (records uint64, err error) {
 	if s.broken.Load() {
 		return 0, s.corrupt("a transaction was interrupted; the file must be reopened")
@@ -284,8 +284,8 @@ const unlimited = math.MaxUint64
 // state too, and for the files of other nodes in the process and of a checkpoint that is being fetched.
 const mapShare = 16
 
-// mapSize returns the address space to reserve for a state file; it takes no memory. A file that outgrows it is mapped again.
-// That waits until all Views are closed, so a slow backup or peer would delay a checkpoint.
+// mapSize returns the address space to reserve for a state file; it takes no memory. A file that outgrows it is mapped again. Mapping again
+// waits until all readers (Views) are closed, so a slow backup or peer would delay a checkpoint.
 func mapSize(space uint64) int {
 	size := largestMap
 	for uint64(size) > space/mapShare {
@@ -318,7 +318,7 @@ func (s *Store) logHasAll() bool {
 	return err == nil && s.cfg.First(record)
 }
 
-// replaceState replaces a damaged state by an empty one, and moves the old file to the log's asideDir.
+// replaceState replaces a damaged state by an empty one, and moves the old file to the log's subdirectory for corrupt files (asideDir).
 func (s *Store) replaceState(damage error) (*state, error) {
 	path, aside := filepath.Join(s.cfg.Dir, nameState), filepath.Join(s.cfg.Dir, nameLog, asideDir)
 	if exists(path) {

@@ -27,7 +27,7 @@ type reader struct {
 	buf     []byte
 }
 
-// reader returns a reader that starts after a stored key, or with the first record if after is nil.
+// reader returns a reader that starts after the given stored key, or with the first record if that key is nil.
 func (s *state) reader(tx *bbolt.Tx, after []byte) (*reader, error) {
 	r := &reader{state: s, last: after}
 	err := s.guard("read", func() error {

@@ -12,7 +12,7 @@ import (
 const keyPrefix = 1024
 
 // storedKey returns the key under which bbolt stores a record: the key itself, or for a long one its first keyPrefix bytes and its SHA-256.
-// The second form is always longer than the first.
+// The second form is always longer than the first, so the two cannot be confused.
 func storedKey(key []byte) []byte {
 	if len(key) <= keyPrefix {
 		return key

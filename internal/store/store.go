@@ -20,8 +20,8 @@ import (
 // Durability says when appended data is synced.
 type Durability int
 
-// With Flush a killed process loses nothing, and a machine that loses power at most the last interval. With Sync
-// neither loses anything.
+// With Flush, a killed process loses nothing, and a power loss destroys at most what was appended in the last FlushInterval. With Sync,
+// nothing is lost in either case.
 const (
 	Flush Durability = iota // in the background, every Config.FlushInterval
 	Sync                    // before Append returns
@@ -35,8 +35,8 @@ type Config struct {
 	// KeepBytes limits the segments from before the last checkpoint that are kept for peers that lag. Default 64 MiB;
 	// negative: none.
 	KeepBytes int64
-	// TailBytes limits the log that a Tail keeps, as does half of the free disk space. Default 2 GiB. If it is negative, the next
-	// checkpoint drops every Tail.
+	// TailBytes limits the log that is kept for a peer that reads on from an older checkpoint (a Tail). Half of the free disk space is a
+	// limit too. Default 2 GiB. If it is negative, the next checkpoint drops every Tail.
 	TailBytes int64
 	// ScrubInterval is the pause between two scrubs, ScrubRate their speed in bytes per second. A scrub verifies the checksums of all data.
 	// The defaults are 24 h and 4 MiB.
@@ -92,13 +92,13 @@ type Store struct {
 	segment     atomic.Uint64 // first log segment after the last checkpoint; 0: no checkpoint
 	installed   atomic.Bool
 	damaged     atomic.Bool // a scrub has found the state damaged
-	held        []Record    // records that are written with the next urgent ones; used by the appender
+	held        []Record    // records that wait to share a sync with this node's next own records; used by the appender
 	heldBytes   int
 	marked      bool         // markUnsynced has succeeded; used by the appender
 	used        bool         // markUsed has succeeded; used by the appender
 	inodeMarked bool         // markInode has succeeded; used by the appender
 	logPurged   uint64       // mark of the last Purge that removed the old log; used only by Purge
-	inUse       sync.RWMutex // read-locked by use; Purge only tries the write lock, and never waits for it
+	inUse       sync.RWMutex // read-locked by the method use; Purge only tries the write lock, and never waits for it
 	versionMu   sync.Mutex
 	version     version      // guarded by versionMu
 	stepped     func(string) // called between the steps of atomic changes, for tests
@@ -172,8 +172,8 @@ func (s *Store) open() (err error) {
 	return syncDirs(dir, filepath.Dir(dir))
 }
 
-// openState opens the state file. It creates one only in a new directory: one that the node has not used, without a log
-// or a checkpoint. It replaces a damaged one if the state can be rebuilt from the log.
+// openState opens the state file. It creates one only in a new directory: one without a log or a checkpoint, to which the node has never
+// appended an event of its own. It replaces a damaged state file if the state can be rebuilt from the log.
 func (s *Store) openState() (*state, error) {
 	path := filepath.Join(s.cfg.Dir, nameState)
 	if !exists(s.unusedPath()) || exists(filepath.Join(s.cfg.Dir, nameLog)) || hasCheckpoint(path) {
@@ -306,7 +306,7 @@ func (s *Store) write(records []Record) error {
 	return nil
 }
 
-// maxHeld limits the waiting records in bytes.
+// maxHeld limits the bytes of records that wait in memory for the next urgent ones (see Append).
 const maxHeld = 1 << 20
 
 func (s *Store) hold(records []Record) {

@@ -108,7 +108,7 @@ func (l *Log) dropLongTails() {
 	}
 }
 
-// oldestTail returns the oldest segment that a Tail needs, or before if that is lower. The caller holds mu.
+// oldestTail returns the oldest segment that a Tail needs, or the given segment if that is older. The caller holds mu.
 func (l *Log) oldestTail(before uint64) uint64 {
 	for t := range l.tails {
 		before = min(before, t.segment)

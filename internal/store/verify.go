@@ -45,7 +45,7 @@ func Verify(dir string) (r Report, err error) {
 	return r, VerifyLog(OS(), path, r.Segment, func(f LogFinding) { r.Log = append(r.Log, f) })
 }
 
-// part returns the path of the state or the log, which may still be in fetch after an interrupted Install.
+// part returns the path of the state or the log. After an interrupted Install it may still be in the subdirectory "fetch".
 func (r *Report) part(dir, name string) string {
 	if fetched := filepath.Join(dir, nameFetch, name); r.Pending && exists(fetched) {
 		return fetched

@@ -126,7 +126,7 @@ func (s *Store) openVersion() (err error) {
 	return err
 }
 
-// admits returns an error if the directory needs a higher machine level than highest.
+// admits returns an error if the directory needs a machine level above the highest one that this program supports.
 func (v version) admits(highest uint64, dir string) error {
 	if v.level <= highest {
 		return nil

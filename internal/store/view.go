@@ -9,8 +9,8 @@ import (
 // ErrNoCheckpoint means that nothing was committed yet.
 var ErrNoCheckpoint = errors.New("there is no checkpoint yet")
 
-// View is a snapshot of the last checkpoint. While it is open, the file grows, since pages replaced by commits cannot
-// be reused; so close it soon. It is used by one goroutine at a time.
+// View is a snapshot of the last checkpoint. While it is open, the state file grows, since pages replaced by commits cannot be reused; so
+// close it soon. It is used by one goroutine at a time.
 type View struct {
 	Meta, Base []byte // as given to Commit; read-only
 	Proof      []byte // lets peers verify the checkpoint; nil: none

@@ -81,8 +81,8 @@ func New(seed uint64) *FS {
 	}
 }
 
-// SetHook sets a function that is called before each operation and can make it fail. ErrPower means a power loss: a
-// sync that fails with it loses nothing before Restart.
+// SetHook sets a function that is called before each operation and can make it fail. If the hook returns ErrPower, that is a power loss.
+// Unlike other failed syncs, a sync that fails with ErrPower drops no data at once; Restart decides what survives.
 func (f *FS) SetHook(hook func(Op) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,8 +133,7 @@ func (f *FS) Lost() bool {
 	return f.off
 }
 
-// Restart ends the process, which closes all files, and removes all faults. After a power loss, unsynced data may be
-// lost.
+// Restart simulates the end of the process, which closes all files, and removes all faults. After a power loss, unsynced data may be lost.
 func (f *FS) Restart(power bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -163,7 +162,7 @@ func (f *FS) RestartSynced() {
 	f.names = maps.Clone(f.disk)
 }
 
-// reset ends the process and removes all faults.
+// reset invalidates all open files, as the end of a process does, and removes all faults.
 func (f *FS) reset() {
 	f.life++
 	f.off, f.cutAt, f.hook, f.capacity = false, 0, nil, -1

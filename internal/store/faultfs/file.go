@@ -14,7 +14,7 @@ type file struct {
 	fs       *FS
 	name     string
 	node     *inode
-	life     int // FS.life when the file was opened
+	life     int // number of restarts (FS.life) when the file was opened
 	writable bool
 	closed   bool // guarded by fs.mu
 }
