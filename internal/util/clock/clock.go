@@ -76,7 +76,7 @@ func (c *Config) defaults() {
 // Clock is a node's clock. See the package comment.
 type Clock struct {
 	cfg    Config
-	base   int64        // the value of Now at the moment when Steady returned 0
+	base   int64        // the value of Now at the moment when Config.Steady returned 0
 	ahead  atomic.Int64 // ns by which Time is ahead of Now; never falls
 	agreed atomic.Bool  // Time is close to the cluster's time
 	dirty  pace.Signal  // the clock file must be written
@@ -165,7 +165,7 @@ func (c *Clock) requestWrite() {
 	c.dirty.Raise()
 }
 
-// Run checks the clock until ctx is done, and calls moved when Time jumps forward. It returns nil.
+// Run checks the clock until ctx is done, and calls the function moved when Time jumps forward. It returns nil.
 func (c *Clock) Run(ctx context.Context, moved func()) error {
 	ticker := time.NewTicker(checkEvery)
 	defer ticker.Stop()

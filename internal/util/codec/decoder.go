@@ -16,7 +16,7 @@ type Decoder struct {
 	malformed error
 }
 
-// NewDecoder returns a decoder of b whose errors wrap malformed.
+// NewDecoder returns a decoder of b. Its errors wrap the given error.
 func NewDecoder(b []byte, malformed error) Decoder { return Decoder{Rest: b, malformed: malformed} }
 
 // Fail records what is wrong with the input, unless there is an error already.

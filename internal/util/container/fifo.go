@@ -87,7 +87,7 @@ func (q *FIFO[T]) Pop() {
 	}
 }
 
-// next makes the first block of later the new ring buffer, after the old one has become empty.
+// next replaces the ring buffer, which has become empty, by the first block in q.later.
 func (q *FIFO[T]) next() {
 	next := q.later[0]
 	if len(q.spare)*block <= q.Keep {

@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// An empty fifo keeps its slice if the capacity is at most keptRequests. A larger one, up to spareRequests, goes to the spare pool.
+// An empty fifo keeps its slice if the capacity is at most keptRequests. A larger one, up to spareRequests, is left for other fifos to
+// reuse.
 const keptRequests, spareRequests = 16, 4096
 
 // request is a waiting value and its cost.

@@ -15,14 +15,14 @@ type flow[T any] struct {
 
 	requests fifo[T] // only clients have requests
 
-	credit   uint64     // how far before now a child may start after a pause
+	credit   uint64     // how far before the virtual time (now) a child may start after a pause
 	now      uint64     // virtual time: the start of the child served last; initially equal to credit
 	latest   uint64     // highest finish time of any child
 	arrivals uint64     // number of times that a child has entered the heap
 	heap     []*flow[T] // the children with waiting requests, the next one to serve first
 }
 
-// child returns the child with the key, and adds it to the flows of its level if it is new.
+// child returns the child with the key. A new child is added to the given map, which holds all flows of its level of the tree.
 func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
 	c := level[key]
 	if c == nil {
@@ -32,7 +32,7 @@ func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
 	return c
 }
 
-// beforeDrop advances the parent's time past this flow's finish, so that the flow gains nothing by being dropped.
+// beforeDrop advances the parent's time past this flow's finish, so that a flow that is dropped and created again is served no earlier.
 func (f *flow[T]) beforeDrop() { f.parent.now = max(f.parent.now, f.finish+f.credit) }
 
 func (f *flow[T]) waiting() bool { return f.index != notQueued }
@@ -61,7 +61,7 @@ func (f *flow[T]) enqueue() {
 	}
 }
 
-// due returns the start time for a request that arrives now from a child whose last request finished at finish.
+// due returns the start time for a request that arrives now, given the finish time of the child's last request.
 func (f *flow[T]) due(finish uint64) uint64 { return max(f.now-f.credit, finish) }
 
 // served charges the cost of a served request to a waiting client and its ancestors.

@@ -19,8 +19,8 @@ type Queue[T any] struct {
 	spare     sync.Pool // large empty slices that the clients' fifos reuse
 }
 
-// NewQueue returns an empty queue. A client that returns after a pause may be served requests that cost up to credit before it has to wait
-// for the others.
+// NewQueue returns an empty queue. The argument credit is a head start: a client that returns after a pause may be served requests of that
+// total cost before it has to wait for the others.
 func NewQueue[T any](credit int64) *Queue[T] {
 	root := &flow[T]{credit: uint64(credit), now: uint64(credit)}
 	return &Queue[T]{root: root, users: map[Key]*flow[T]{}, addresses: map[Key]*flow[T]{}, clients: map[Key]*flow[T]{}}
@@ -132,8 +132,8 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 	return f
 }
 
-// dropIdle drops all clients without requests. It advances the virtual time past their last requests, so that they gain nothing by
-// being dropped.
+// dropIdle forgets all clients without requests. It advances the virtual time past their last requests, so that a forgotten client that
+// returns is served no earlier than if it had been remembered.
 func (q *Queue[T]) dropIdle() {
 	for _, level := range [...]map[Key]*flow[T]{q.clients, q.addresses, q.users} {
 		for key, f := range level {

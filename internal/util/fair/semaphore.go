@@ -12,7 +12,7 @@ type Semaphore struct {
 	waiting *Queue[chan struct{}] // a waiter's channel is closed when its request is granted; guarded by mu
 }
 
-// NewSemaphore returns a semaphore of the given size. After a pause, a client may acquire up to credit before others go first.
+// NewSemaphore returns a semaphore of the given size. After a pause, a client may acquire the amount credit before others go first.
 func NewSemaphore(size, credit int64) *Semaphore {
 	return &Semaphore{free: size, waiting: NewQueue[chan struct{}](credit)}
 }

@@ -20,7 +20,7 @@ type Turns struct {
 	waits   uint64                // how often a goroutine had to wait; guarded by mu
 }
 
-// NewTurns allows n turns at a time. A turn should end after length units of work if other goroutines wait.
+// NewTurns allows n turns at a time. The argument length is the work (see Spend) after which a turn should end if other goroutines wait.
 func NewTurns(n int, length int64) *Turns {
 	t := &Turns{length: length, waiting: NewQueue[chan struct{}](length)}
 	t.free.Store(int64(n))
@@ -85,8 +85,8 @@ func (t *Turn) Take() {
 	}
 }
 
-// wait queues for a turn. No wake-up is lost: a goroutine that ends its turn meanwhile either sees wanted above 0 and calls give, or
-// has freed its turn before the call of give here.
+// wait queues for a turn. No wake-up is lost: a goroutine that ends its turn meanwhile either sees that Turns.wanted is above 0 and calls
+// Turns.give, or has freed its turn before wait itself calls Turns.give.
 func (t *Turn) wait() {
 	if t.ready == nil {
 		t.ready = make(chan struct{}, 1)

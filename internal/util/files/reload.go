@@ -56,8 +56,8 @@ func (c *ConfigFile) Read() (exists bool, err error) {
 	return true, c.load(err, true)
 }
 
-// Refresh reads the file if it has changed, or if force is set, and reports whether its content was put in force. It logs problems. A
-// missing or unreadable file is logged once, and a file that never existed is not logged.
+// Refresh reads the file if it has changed, or if the argument force is true, and reports whether its content was applied. It logs
+// problems. A missing or unreadable file is logged once, and a file that never existed is not logged.
 func (c *ConfigFile) Refresh(force bool) bool {
 	changed, err := c.Poll()
 	gone := errors.Is(err, fs.ErrNotExist)

@@ -16,7 +16,7 @@ const PollInterval = time.Second
 
 // Watched detects changes of one file by polling. That works on every file system, for replaced files and through symbolic links.
 type Watched struct {
-	Log *zap.Logger // warns of a mounted file that was replaced; nil: silent
+	Log *zap.Logger // gets a warning if a file mounted into a container was replaced on the host; nil: silent
 
 	path   string
 	seen   fs.FileInfo // result of the last Poll; nil: no poll yet, or no file

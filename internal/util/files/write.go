@@ -20,7 +20,7 @@ type File struct {
 // Write writes one file atomically, and replaces an existing one. A reader, or a crash, finds either the old content or the new.
 func Write(f File) error { return WriteAll([]File{f}, true) }
 
-// WriteStream atomically replaces the file at path with the output of write. If write fails, the old file stays.
+// WriteStream atomically replaces the file at path with the output of the given function. If that function fails, the old file stays.
 func WriteStream(path string, mode fs.FileMode, write func(to io.Writer) error) (err error) {
 	p, err := prepare(path, mode, write)
 	if err == nil {

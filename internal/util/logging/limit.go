@@ -29,7 +29,7 @@ type limited struct {
 	budgets *budgets
 }
 
-// budgets holds the rate limit of each message. Messages are constants, so there are few.
+// budgets holds the rate limit of each log message. The texts of messages are constants, so the map stays small.
 type budgets struct {
 	mu sync.Mutex
 	of map[string]*budget // guarded by mu

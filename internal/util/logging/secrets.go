@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// ShortestSecret is the minimum length in bytes of a secret that Without looks for. Shorter ones occur in any text by chance.
+	// ShortestSecret is the minimum length in bytes of a secret that the function Without hides. Shorter ones occur in any text by chance.
 	ShortestSecret = 6
 	// ShortestToken is the minimum length of a secret for which Alias shows a digest. A shorter secret could be guessed from its
 	// digest.
@@ -107,7 +107,8 @@ func HideRandom(name string) string {
 	return name
 }
 
-// RedactField applies Redact and Without to a field's text. If they change nothing, it returns the field itself.
+// RedactField hides credentials (see Redact) and the given secrets (see Without) in a field's text. If there are none, it returns the field
+// itself.
 func RedactField(f zapcore.Field, secrets ...string) zapcore.Field {
 	var text string
 	switch f.Type {

@@ -21,7 +21,8 @@ type Batch struct {
 // message is a part of the Buffer. Its padding follows.
 type message struct{ start, size int }
 
-// blocks returns the length of the message with its padding, which is a 1 bit, zeros and the size in 8 bytes (FIPS 180-4, 5.1.1).
+// blocks returns the number of SHA-256 blocks in the message with its padding, which is a 1 bit, zeros and the size in 8 bytes (FIPS 180-4,
+// 5.1.1).
 func (m message) blocks() int { return (m.size+8)/sha256.BlockSize + 1 }
 
 // End ends the message that has been appended to the Buffer.
@@ -38,7 +39,7 @@ func (b *Batch) End() {
 // Len returns the number of messages.
 func (b *Batch) Len() int { return len(b.messages) }
 
-// Sum returns the hashes of the messages in their order, and empties the batch. The result reuses the slice space.
+// Sum returns the hashes of the messages in their order, and empties the batch. The result reuses the memory of the given slice.
 func (b *Batch) Sum(space []Hash) []Hash {
 	sums := slices.Grow(space[:0], len(b.messages))[:len(b.messages)]
 	b.sum(sums)

@@ -37,7 +37,7 @@ type Node struct {
 	Number uint64
 }
 
-// Add appends a leaf. Unless completed is nil, it is called for each inner node that the leaf completes (one on average).
+// Add appends a leaf. The given function, if not nil, is called for each inner node that the leaf completes (one on average).
 func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	top, height := leaf, 0
 	for e.has(height) {
@@ -75,7 +75,7 @@ func (e *Edge) AddAll(leaves []Hash, b *Batch) {
 
 func (e *Edge) has(height int) bool { return e.Size>>height&1 == 1 }
 
-// Lookup returns the hash of a node if it is one of the edge's peaks. It can serve as a Source.
+// Lookup returns the hash of a node if it is one of the full subtrees that the edge stores (its peaks). It can serve as a Source.
 func (e *Edge) Lookup(n Node) (Hash, bool) {
 	if !e.has(n.Height) || n.Number != e.Size>>n.Height-1 {
 		return Hash{}, false

@@ -7,8 +7,8 @@ package share
 
 import "math/bits"
 
-// maxSlices limits the number of slices that the reserve is divided into. With more, a slice would be too small for a second large
-// user.
+// maxSlices limits the number of equal parts (slices) that a pool's reserve is divided into. With more, a slice would be too small to be of
+// use to a second user who needs much of the pool.
 const maxSlices = 17
 
 // Pool is the state of a pool, in any unit.
@@ -21,15 +21,15 @@ type Pool struct {
 // Of returns a pool with the usual reserve, an eighth of its size.
 func Of(size, used int64) Pool { return Pool{Size: size, Used: used, Reserve: size / 8} }
 
-// Plenty reports whether the amount wants fits outside the reserve, so that any user may take it.
+// Plenty reports whether the requested amount fits outside the reserve, so that any user may take it.
 func (p Pool) Plenty(wants int64) bool { return p.Used+wants <= p.Size-p.Reserve }
 
-// Admits reports whether a user who already has the amount held may also take the amount wants.
+// Admits reports whether a user who already holds one amount (held) may take a further one (wants).
 func (p Pool) Admits(held, wants int64) bool {
 	return p.Plenty(wants) || p.leavesReserve(held, wants, 0)
 }
 
-// AdmitsOperator reports whether the operator may take the amount wants. The operator may use one more slice of the reserve than a user.
+// AdmitsOperator is like Admits for a request of the operator, who may use one more slice of the reserve than a user (see leavesReserve).
 func (p Pool) AdmitsOperator(held, wants int64) bool {
 	return p.Plenty(wants) || p.leavesReserve(held, wants, 1)
 }

@@ -94,8 +94,8 @@ func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, contr
 	return len(data), len(control), nil
 }
 
-// segmentSize returns the size of the datagrams that were joined; only the last one may be shorter. It copies the other control messages to
-// others, as far as they fit, and returns their length.
+// segmentSize returns the size of the datagrams that were joined; only the last one may be shorter. It copies the remaining control
+// messages into the buffer named others, as far as they fit, and returns their length.
 func segmentSize(control, others []byte) (size, copied int) {
 	size = maxRead
 	for len(control) >= unix.SizeofCmsghdr {

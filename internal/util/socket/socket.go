@@ -33,7 +33,7 @@ const wanted = 7 << 20
 // the warning off. Call this function before quic-go opens its first socket.
 var SilenceBufferWarning = sync.OnceFunc(func() { _ = os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true") })
 
-// once limits the warning to the first socket.
+// once limits the warning of CheckBuffers to the first socket.
 var once sync.Once
 
 // CheckBuffers logs a warning, once per process, if the kernel gave a socket smaller buffers than quic-go requested.

@@ -11,7 +11,8 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// decoder stores a parsed document in Go values by go-toml's rules. It supports structs, maps with string keys, slices, pointers and any.
+// decoder stores a parsed document in Go values by go-toml's rules. It supports structs, maps with string keys, slices, pointers and the
+// type any.
 type decoder struct {
 	file    string
 	fields  map[reflect.Type]map[string][]int // for each struct type, the field indexes by key in lower case
