@@ -55,8 +55,8 @@ func NewCertificates(config CertificateConfig) (*Certificates, error) {
 	return c, nil
 }
 
-// TLS returns the configuration of a listener, which always uses the files' present content. With authorities, clients are asked for
-// certificates. A client that offers ALPN protocols must offer one of protocols, unless that list is empty.
+// TLS returns the configuration of a listener, which always uses the files' present content. If AuthoritiesFile is set, clients are asked
+// for certificates. A client that offers ALPN protocols must offer one of the given ones, unless none are given.
 func (c *Certificates) TLS(protocols ...string) *tls.Config {
 	return c.derive(func(config *tls.Config) { config.NextProtos = protocols })
 }
@@ -69,7 +69,7 @@ func (c *Certificates) WebTLS() *tls.Config {
 	})
 }
 
-// derive returns a configuration that uses a copy of the current configuration, modified by change, for each handshake.
+// derive returns a configuration whose handshakes use a copy of the current configuration, modified by the given function.
 func (c *Certificates) derive(change func(*tls.Config)) *tls.Config {
 	type derived struct{ from, config *tls.Config }
 	derive := func(from *tls.Config) *derived {

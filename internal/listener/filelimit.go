@@ -4,7 +4,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// ownFiles is how many file descriptors are reserved for the store and for connections to the admin listener.
+// ownFiles is how many file descriptors are reserved for the data directory and for connections to the admin listener.
 const ownFiles = 256
 
 // If the connection limit is at its default, lowering it is logged only when fewer than enoughConnections remain.

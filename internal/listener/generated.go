@@ -30,7 +30,7 @@ type GeneratedConfig struct {
 	Dir     string // directory of the certificate files
 	Node    int    // the node's member number
 	Key     *ecdsa.PrivateKey
-	NoFile  bool     // the key came without a file, so Dir may be temporary; no authority is created
+	NoFile  bool     // the node's key was not read from a file, so Dir may be temporary; no authority is created
 	Names   []string // host names and IP addresses
 	Machine bool     // a listener is bound to all addresses of the machine, which may change
 	Log     *zap.Logger
@@ -46,7 +46,7 @@ type Generated struct {
 	authority  *tlsutil.Authority // nil: there is only the self-signed certificate
 	selfSigned *tls.Certificate   // nil: key_N.crt has no self-signed certificate
 	issued     *tls.Certificate   // signed by the authority
-	checked    time.Time          // when issued was last checked for renewal
+	checked    time.Time          // when the issued certificate was last checked for renewal
 }
 
 // NewGenerated reads the certificate files, and writes those that are missing.

@@ -21,7 +21,7 @@ func NewHandoff() *Handoff { return &Handoff{conns: make(chan net.Conn), done: m
 // Close makes waiting and future calls of Offer fail, and ends Serve.
 func (i *Handoff) Close() { i.once.Do(func() { close(i.done) }) }
 
-// Offer waits until a listener has accepted the connection. After an error the connection is closed.
+// Offer waits until the broker has accepted the connection from a listener that Listen returned. After an error the connection is closed.
 func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 	var err error
 	select {
@@ -36,8 +36,8 @@ func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 	return err
 }
 
-// Serve offers every connection that l accepts, until l fails or the Handoff is closed. It returns nil if the Handoff was closed, and
-// always closes l.
+// Serve passes every connection that l accepts to the broker (see Offer), until l fails or the Handoff is closed. It returns nil if the
+// Handoff was closed, and always closes l.
 func (i *Handoff) Serve(l net.Listener) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxHeaders limits the connections that wait for their header. Further ones are closed.
+	// maxHeaders limits the connections that wait for their PROXY protocol header. Further ones are closed.
 	maxHeaders = 4096
 	// headerBuffer is the size in bytes of the read buffer, which is enough for most headers.
 	headerBuffer = 256
@@ -70,7 +70,7 @@ var (
 	errCrowded   = errors.New("too many connections wait for their PROXY header")
 )
 
-// NewProxyListener returns a listener for the connections of inner. Closing it closes inner.
+// NewProxyListener returns a listener that wraps the given one. Closing it closes that one too.
 func NewProxyListener(inner net.Listener, config ProxyConfig) *ProxyListener {
 	l := &ProxyListener{Listener: inner, config: config, accepted: make(chan accepted)}
 	var end context.CancelFunc

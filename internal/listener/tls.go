@@ -15,7 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// handshakeCredit is how often an address may get a permit to compute before other addresses go first. That is enough for one handshake.
+// handshakeCredit is how many permits to compute (see gatedConn) an address may get before other addresses go first. That is enough for one
+// handshake.
 const handshakeCredit = 4
 
 // Handshakes schedules the TLS handshakes of a node's listeners. A handshake costs about as much as a thousand messages, so only a
@@ -41,9 +42,9 @@ func (h *Handshakes) Stats() HandshakeStats {
 	return HandshakeStats{Waiting: h.permits.Waiting(), Failed: h.failed.Load()}
 }
 
-// Listen returns a listener for TLS over the connections of inner. Accept does not wait for handshakes: the first Read or Write of a
-// connection performs the handshake, within the read deadline. If names is true, connections report the name in the client's
-// certificate.
+// Listen returns a listener for TLS over the connections of the given listener. Accept does not wait for handshakes: the first Read or
+// Write of a connection performs the handshake, within the read deadline. If the argument names is true, a connection's ClientName returns
+// the name in the client's certificate.
 func (h *Handshakes) Listen(inner net.Listener, config *tls.Config, names bool) net.Listener {
 	return &tlsListener{inner, h, config, names}
 }

@@ -21,7 +21,7 @@ type stream struct {
 	closed  bool      // the reader has closed; guarded by mu
 	readBy  deadline  // guarded by mu
 	writeBy deadline  // guarded by mu
-	waiters int       // goroutines in wait; guarded by mu
+	waiters int       // goroutines blocked in the method wait; guarded by mu
 }
 
 func newStream() *stream {

@@ -8,7 +8,7 @@ import (
 const (
 	// window is how long an offence counts.
 	window = time.Minute
-	// generation is the maximum number of addresses in each of the two maps of the type offences.
+	// generation is the maximum number of addresses in each of the two maps that count offences (offences.young and offences.old).
 	generation = 1 << 15
 	// maxBans limits the banned addresses.
 	maxBans = 1 << 16

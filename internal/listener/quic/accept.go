@@ -8,7 +8,7 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// acceptor is the part of a quic.Listener that accept needs.
+// acceptor is the part of quic-go's Listener that Listener.accept needs.
 //
 // quic-go queues only 32 connections that nobody has accepted, and refuses more (CONNECTION_REFUSED). A connection handed to a goroutine
 // that waits in Accept does not use that queue, even if the goroutine has not run yet. So there are always at least as many waiting
@@ -19,8 +19,8 @@ type acceptor interface {
 	Close() error
 }
 
-// accept serves connections until the listener is closed or the socket fails. Connections that inner has accepted by
-// then are still served.
+// accept serves connections until the listener is closed or the socket fails. Connections that quic-go has accepted by then are still
+// served.
 func (l *Listener) accept(inner acceptor) error {
 	defer context.AfterFunc(l.quit, func() { _ = inner.Close() })()
 	l.inner = inner

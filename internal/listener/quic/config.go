@@ -44,8 +44,8 @@ type Config struct {
 	IdleTimeout time.Duration
 	// MaxHandshakes limits the connections that have no stream yet. More are refused (CONNECTION_REFUSED). Default 4,096.
 	MaxHandshakes int
-	// ValidateFrom is a number of connections that have no stream yet. Once it is reached, new clients must prove their address (RFC 9000
-	// §8.1.2). That costs a round trip, but stops forged addresses. Default 128.
+	// ValidateFrom is a threshold for the connections that have no stream yet. Once it is reached, new clients must prove their address
+	// (RFC 9000 §8.1.2). That costs a round trip, but stops forged addresses. Default 128.
 	ValidateFrom int
 	// ResetKey lets a restarted listener tell clients that their old connections are dead (RFC 9000 §10.3). If it is nil, clients have to
 	// wait for a timeout.

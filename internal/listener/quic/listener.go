@@ -32,8 +32,8 @@ type Listener struct {
 	accepted chan *Conn
 	quit     context.Context // is cancelled by Close
 	stop     context.CancelFunc
-	begun    chan struct{} // closed when inner is set
-	inner    acceptor      // set before begun is closed
+	begun    chan struct{} // closed when Run has set the field inner
+	inner    acceptor      // quic-go's listener; set before the channel begun is closed
 
 	mu      sync.Mutex
 	running bool // Run was called, and will close the socket; guarded by mu

@@ -58,11 +58,11 @@ type Listener struct {
 	upgrader websocket.Upgrader
 	accepted chan net.Conn
 	closed   chan struct{}
-	close    sync.Once // closes closed
+	close    sync.Once // closes the channel named closed
 
 	waiting    atomic.Int64   // connections not upgraded yet
 	refused    atomic.Uint64  // connections that ended without an upgrade
-	goroutines sync.WaitGroup // counts the goroutines of server
+	goroutines sync.WaitGroup // counts the goroutines of the HTTP server
 }
 
 // Stats has a Listener's counters.
@@ -76,7 +76,7 @@ func (l *Listener) Stats() Stats {
 	return Stats{Waiting: int(l.waiting.Load()), Refused: l.refused.Load()}
 }
 
-// New returns a listener for the connections of inner. Closing it closes inner. Clients are served once Run is called.
+// New returns a listener that wraps the given one. Closing it closes that one too. Clients are served once Run is called.
 func New(inner net.Listener, config Config) *Listener {
 	config.HandshakeTimeout = cmp.Or(config.HandshakeTimeout, 10*time.Second)
 	config.MaxHandshakes = cmp.Or(config.MaxHandshakes, 4096)
@@ -146,8 +146,8 @@ func (l *Listener) isClosed() bool {
 	}
 }
 
-// track counts the connections that are not upgraded yet, and the goroutines of server. Serve reports new connections on its own goroutine,
-// so no new connection is reported after Serve has returned.
+// track counts the connections that are not upgraded yet, and the goroutines of the HTTP server. http.Server.Serve calls track for new
+// connections on its own goroutine, so none is counted after Serve has returned.
 func (l *Listener) track(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:

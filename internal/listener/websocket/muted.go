@@ -21,7 +21,8 @@ func (l mutedListener) Accept() (net.Conn, error) {
 	return &mutedConn{Conn: conn, silent: l.silent}, nil
 }
 
-// mutedConn discards all responses before the upgrade, including those of net/http itself, while silent returns true.
+// mutedConn discards all HTTP responses before the upgrade to WebSocket, including those of net/http itself, while Config.Silent returns
+// true.
 type mutedConn struct {
 	net.Conn
 	silent   func() bool
