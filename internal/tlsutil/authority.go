@@ -17,8 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Phones refuse server certificates that are valid for more than 825 days. An issued certificate is used for renewEvery. It is also
-// valid for validAround before and after that period, because the clocks of small devices are often wrong.
+// Phones refuse server certificates that are valid for more than 825 days. A new certificate is issued once per period (renewEvery). It is
+// also valid for a margin (validAround) before and after its period, because the clocks of small devices are often wrong.
 const (
 	renewEvery  = 200 * 24 * time.Hour
 	validAround = 300 * 24 * time.Hour

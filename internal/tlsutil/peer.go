@@ -63,8 +63,9 @@ type Peer struct {
 	Certificate []byte // in DER; each call of the function Certificate gives different bytes
 }
 
-// Mutual returns the TLS configuration for connections on which both sides prove a P-256 key. Of the given ALPN protocols, the server
-// picks the first in its own list that both support. If accept returns an error, the handshake fails with it.
+// Mutual returns the TLS configuration for connections on which both sides prove that they own a P-256 key. Of the given ALPN protocols,
+// the server picks the first in its own list that both support. If the function accept returns an error for the peer, the handshake fails
+// with it.
 //
 // Only TLS 1.3 is used, which always proves the key of the leaf certificate (RFC 8446 §4.4.3). There are no tickets, so
 // no session is resumed and accept decides every time.
