@@ -18,7 +18,7 @@ type Later struct {
 	Numbers  []int  // member numbers, in the order of the book
 }
 
-// Origin returns the founding book. A book without Later is taken to be the founding book itself.
+// Origin returns the book that the cluster was created with (the founding book). A book whose field Later is nil is taken to be that book.
 func (b *Book) Origin() *Book {
 	if b.Later != nil {
 		return b.Later.Founding
@@ -34,8 +34,8 @@ func (b *Book) Number(index int) int {
 	return index
 }
 
-// laterTable is the TOML table that stores Later. The founding book is in its canonical encoding, so that a search and replace of addresses
-// does not change it.
+// laterTable is the TOML table that stores a Later. The founding book is stored as base64 of its canonical encoding, so that an operator's
+// search and replace of addresses does not change it.
 type laterTable struct {
 	List     uint64 `toml:"list"`
 	Proposed bool   `toml:"proposed"`

@@ -15,8 +15,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// A cluster is identified by the hash of its founding book, and its members by their keys and their indexes in that book. Later books may
-// have other addresses and another order; Relocate gives the members of the founding book their later addresses.
+// A cluster is identified by the hash of the book that it was created with (the founding book), and its members by their keys and their
+// indexes in that book. Later books may have other addresses and another order; Relocate gives the members of the founding book their later
+// addresses.
 
 // hashLabel begins the canonical encoding of a book. It changes whenever the rest of the format does.
 const hashLabel = "foxmq address book 1\n"

@@ -112,7 +112,7 @@ func Generate(addrs []string) (*Book, []*ecdsa.PrivateKey, error) {
 	return b, keys, nil
 }
 
-// Range returns the addresses of an IP address with the ports from start to end, inclusive.
+// Range returns one host:port address for each port from start to end, inclusive, all with the given IP address.
 func Range(ip netip.Addr, start, end uint16) ([]string, error) {
 	n := int(end) - int(start) + 1
 	if start == 0 || n < 1 || n > event.MaxMembers {
