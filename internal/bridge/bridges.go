@@ -69,7 +69,7 @@ type Bridges struct {
 	cfg     Config
 	status  *rpc.Question[struct{}, []Status]
 	view    atomic.Pointer[replica.Bridges]
-	changed pace.Signal               // the view has changed
+	changed pace.Signal               // raised when this node's copy of the bridges' replicated state has changed
 	runners atomic.Pointer[[]*runner] // sorted by name
 	leave   pace.Signal
 	left    chan struct{} // closed when Run has returned
@@ -84,7 +84,7 @@ func New(cfg Config) *Bridges {
 	return b
 }
 
-// Observe is called with the state machine after each transaction. It returns the first index that a bridge still needs, or 0.
+// Observe is called with the state machine after each transaction. It returns the first stream index that a bridge still needs, or 0.
 func (b *Bridges) Observe(m *replica.Machine) uint64 {
 	view := m.Bridges()
 	if view != b.view.Load() {
@@ -120,7 +120,7 @@ func (b *Bridges) Leave() {
 	<-b.left
 }
 
-// reconcile starts and stops runners so that they match the view.
+// reconcile starts and stops runners so that there is one for each bridge in the replicated state.
 func (b *Bridges) reconcile(ctx context.Context, running *sync.WaitGroup) {
 	old := map[string]*runner{}
 	for _, r := range *b.runners.Load() {
@@ -188,7 +188,7 @@ func await(ctx context.Context, holds func() bool) bool {
 	return ctx.Err() == nil
 }
 
-// withGrace returns a context that ends with parent, or one grace period after ctx.
+// withGrace returns a context that ends when parent ends, or one grace period after ctx has ended.
 func withGrace(ctx, parent context.Context) (context.Context, context.CancelFunc) {
 	later, cancel := context.WithCancel(parent)
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(grace, cancel) })

@@ -100,7 +100,8 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 	return err
 }
 
-// refuse returns the command that makes a dead letter of an incoming message. The argument to is the message after mapping.
+// refuse returns the command that makes a dead letter of an incoming message. The argument `to` is the message as the bridge's rule would
+// have published it.
 func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) (*replica.Import, error) {
 	l := deadLetter{Client: in.client, Reason: fmt.Sprintf("%v, received from %.100q", cause, m.Name)}
 	if m.From >= 0 {
@@ -204,7 +205,7 @@ type details struct {
 	Event  string    `json:"event,omitzero"`
 	Ending string    `json:"ending,omitzero"` // the reason of a disconnection
 
-	// Only for incoming messages: the rule, and the values of its placeholders, which need not be text.
+	// Only for incoming messages: the rule that matched, and the values for the placeholders in its topic template, which need not be text.
 	From  string `json:"from,omitzero"`
 	Topic []byte `json:"topic,omitempty"`
 	Name  []byte `json:"name,omitempty"`

@@ -42,7 +42,7 @@ type inbox struct {
 	dropped  atomic.Uint64
 }
 
-// close waits for the imports that are being ordered, and prevents further ones.
+// close waits for the imports (commands that publish received messages) that are being ordered, and prevents further ones.
 func (in *inbox) close() {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
@@ -53,7 +53,7 @@ func (in *inbox) close() {
 	}
 }
 
-// Take implements connector.Inbox. It waits while a queue or another bridge is too full for one of the messages.
+// Take implements connector.Inbox. It waits while one of the messages would go to a full queue, or to a bridge at its backlog limit.
 func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error {
 	commands := make([]replica.Command, 0, len(messages))
 	for i := range messages {
@@ -72,7 +72,8 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	return in.order(ctx, commands)
 }
 
-// order submits imports and waits for them. If the retained store is full, it drops dead letters and synchronized retained messages.
+// order submits imports and waits for them. If the retained store is full, it drops dead letters and the copies of the remote broker's
+// retained messages.
 func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
@@ -145,7 +146,7 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	} else if len(route) == connector.MaxRoute {
 		invalid = errLongRoute
 	}
-	if m.From >= 0 { // a worker's reply is a new message
+	if m.From >= 0 { // a Redis worker's reply (From < 0) is a new message, and has passed no cluster
 		to.Properties = connector.Fetched(to.Properties, m.Cluster, in.cfg.Cluster)
 	}
 	if invalid != nil {
@@ -163,7 +164,8 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	return cmd
 }
 
-// submitter returns the key under which imports share the stream fairly with clients. It counts down to avoid the clients' numbers.
+// submitter returns the key under which imports share the stream fairly with clients. Its number counts down from the maximum, so that it
+// differs from those of clients.
 func (o *owner) submitter() fair.Key { return fair.Key{Client: math.MaxUint64 - o.term} }
 
 // publish submits imports to the stream, and fails if one is not applied.

@@ -30,7 +30,8 @@ func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
 	return mqtt.Success, true
 }
 
-// Greet tells the bridges of other clusters which cluster this is, so that they can mark what they fetch from here.
+// Greet returns the CONNACK properties that tell another cluster's bridge this cluster's ID. That bridge adds the ID to the messages that
+// it receives from here, to prevent loops.
 func (b *Bridges) Greet(clientID string) mqtt.UserProperties {
 	if connector.ClusterOf(clientID) == "" {
 		return nil
@@ -76,7 +77,7 @@ func (r *runner) watchBacklog(ctx context.Context) {
 	}
 }
 
-// watchGaps skips the part of the stream that no member has, as after a restore. Otherwise no node could claim the bridge.
+// watchGaps moves the bridge past a part of the stream that no member has, as after a restore. Otherwise no node could run the bridge.
 func (r *runner) watchGaps(ctx context.Context) {
 	for r.spec.Sends && pace.Sleep(ctx, time.Second) {
 		s := r.state()

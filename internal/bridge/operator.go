@@ -91,7 +91,7 @@ func (b *Bridges) lookUp(ctx context.Context, name string) (*replica.Bridge, err
 	return nil, ErrUnknown
 }
 
-// Steer orders replica.Pause, Resume or Discard.
+// Steer submits replica.Pause, Resume or Discard for a bridge to the ordered stream.
 func (b *Bridges) Steer(ctx context.Context, name string, action replica.BridgeAction) error {
 	_, err := b.lookUp(ctx, name)
 	if err == nil {

@@ -21,7 +21,7 @@ const (
 	defaultLease = 5 * time.Second // used if there is no node timeout
 	retryJitter  = 0.25
 	maxLate      = 2    // late renewals in a row that end the term; one is normal after a time without a quorum
-	idleStride   = 1024 // after this many indexes without a record, the position is stored anyway
+	idleStride   = 1024 // after this many stream indexes with nothing to send, the position is stored anyway
 )
 
 var (
@@ -31,7 +31,7 @@ var (
 	errPaused  = errors.New("the bridge is paused")
 )
 
-// owner runs a bridge for one term.
+// owner runs a bridge for one term: from this node's claim of the bridge until it gives the bridge up or loses it.
 type owner struct {
 	*runner
 	term        uint64
@@ -68,7 +68,8 @@ func (o *owner) leased() bool {
 	return time.Since(at) < o.lease && time.Since(at.Round(0)) < o.lease && o.state().Term == o.term
 }
 
-// run works until the term is over or ctx ends, and then yields the bridge. Unless ctx has ended, it returns why the term is over.
+// run works until the term is over or ctx ends, and then gives the bridge up, for which the context `alive` must last longer than ctx.
+// Unless ctx has ended, it returns why the term is over.
 func (o *owner) run(ctx, alive context.Context) error {
 	group, working := errgroup.WithContext(ctx)
 	group.Go(func() error { return o.renew(working) })
@@ -86,8 +87,9 @@ func (o *owner) run(ctx, alive context.Context) error {
 	return err
 }
 
-// renew stores the bridge's position when records have been finished or the lease needs renewing. It does not store every move, since each
-// Advance command moves the position again. A node that lags by more than the lease could never send, so it gives the bridge up.
+// renew stores the bridge's position when records have been finished or the lease needs renewing. It does not store every move: the Advance
+// command that stores the position is itself in the stream, and so moves it again. A node that lags by more than the lease could never
+// send, so it gives the bridge up.
 func (o *owner) renew(ctx context.Context) error {
 	var reported uint64
 	late := 0 // renewals in a row that came after their own lease had ended

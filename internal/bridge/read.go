@@ -35,7 +35,8 @@ func (c *cursor) scan(ctx context.Context, from uint64, f func(index uint64, e *
 	return c.reader.Index(), err
 }
 
-// read fills the window from the history. It runs without a connection too, so the position moves past entries with nothing to send.
+// read fills the window (the records that wait to be sent) from the history. It runs without a connection too, so the position moves past
+// entries with nothing to send.
 func (o *owner) read(ctx context.Context) error {
 	c := cursor{store: o.cfg.History}
 	for ctx.Err() == nil {
@@ -60,7 +61,7 @@ func (o *owner) read(ctx context.Context) error {
 	return nil
 }
 
-// count counts the records that do not fit into the window, for the lag.
+// count counts the records that do not fit into the window, so that the status can say how far the bridge is behind.
 func (o *owner) count(ctx context.Context) {
 	c := cursor{store: o.cfg.History}
 	var found []uint64
@@ -137,7 +138,8 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = toConnector(history.Message(item))
-			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID)) // a bridge that uses MQTT 3.1.1 cannot add the mark itself
+			// Another cluster's bridge that publishes by MQTT 3.1.1 cannot name its cluster in a property.
+			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID))
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})
 			r.Retain = rule.RetainOf(r.Retain)
 			if o.plan.Key == spec.ByTopic {

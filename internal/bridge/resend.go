@@ -33,7 +33,7 @@ type Resent struct {
 }
 
 // Resend sends a dead letter again. The ID "+" selects all dead letters of the bridge, oldest first. Incoming ones are published on the
-// topic in the argument to; if that is empty, the bridge's present rules choose the topic.
+// topic `to`; if that is empty, the bridge's present rules choose the topic.
 func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent, err error) {
 	var found []replica.Retained
 	var current uint64

@@ -23,8 +23,8 @@ var seed = maphash.MakeSeed()
 
 // retainedSync is the state of the comparison between the remote broker's retained messages and ours. It is guarded by inbox.ordering.
 type retainedSync struct {
-	began     uint64          // the index at the last Begin; 0 below level.Shares
-	inStepAt  uint64          // the bridge's InStepAt at the first Begin
+	began     uint64          // the stream index at the last Begin; 0 while the machine level is below level.Shares
+	inStepAt  uint64          // the last index at which our copies of the remote retained messages were current, as of the first Begin
 	position  uint64          // the bridge's position at the first Begin
 	confirmed map[uint64]bool // hashes of our topics for which a Stored message has arrived; nil after Finish, or if there are too many
 	inStep    bool            // Finish has recorded that both brokers have the same retained messages
@@ -49,7 +49,8 @@ func (in *inbox) Begin() bool {
 // Retains implements connector.Mirror.
 func (in *inbox) Retains(from int) bool { return in.plan.In[from].RetainOf(true) }
 
-// setCondition sets the condition under which the import of a Stored message takes effect. It returns false if it never can.
+// setCondition sets the condition under which the import of a message from the remote retained store takes effect. It returns false if it
+// never can. The argument `returns` says that the message has been in this cluster before.
 func (in *inbox) setCondition(cmd *replica.Import, m *connector.Incoming, returns bool) bool {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()

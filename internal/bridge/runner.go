@@ -50,7 +50,8 @@ func (r *runner) steer(ctx context.Context, cmd replica.SteerBridge) bool {
 	return outcome == replica.Applied
 }
 
-// run claims the bridge whenever it has no owner, until ctx ends. The context alive lasts longer: until the node stops ordering.
+// run claims the bridge for this node whenever no node owns it, until ctx ends. The context `alive` lasts longer: until the node stops
+// ordering.
 func (r *runner) run(ctx, alive context.Context) {
 	defer close(r.done)
 	if !await(ctx, r.bridges.ready) { // until then the node may be replaying old states from its log
@@ -105,7 +106,7 @@ func (r *runner) claimDelay() time.Duration {
 	return 2 * tick * time.Duration(rank%uint32(len(members)))
 }
 
-// claim tries to take the bridge, and runs it for a term if that succeeds.
+// claim tries to make this node the bridge's owner. If that succeeds, it runs the bridge until the node gives it up or loses it.
 func (r *runner) claim(ctx, alive context.Context) {
 	s, submitted := r.state(), time.Now()
 	if s.Term != 0 || r.checkFit() != nil || !r.steer(ctx, replica.SteerBridge{Action: replica.Claim, Index: s.Position}) {

@@ -17,7 +17,7 @@ import (
 // stableAfter is how long a connection must last before the bridge counts as working. Sending may succeed while receiving fails.
 const stableAfter = time.Second
 
-// send sends batches until the connection fails, the bridge is paused or ctx ends. The context finishing bounds each batch.
+// send sends batches until the connection fails, the bridge is paused or ctx ends. A batch in flight goes on until `finishing` ends.
 func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error {
 	o.resume(conn.Committed())
 	o.committed, o.health.healthy = o.loadTargetPositions(conn), false
@@ -67,7 +67,8 @@ func (o *owner) resume(committed connector.RecordID) {
 	}
 }
 
-// sendBatch sends a batch, makes dead letters of refused records, and passes the outcomes to the window. It returns the connection's error.
+// sendBatch sends a batch, makes dead letters of refused records, and passes the outcomes to the window, which holds the unfinished
+// records. It returns the connection's error.
 func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*connector.Record) error {
 	outcomes := make([]error, len(batch))
 	defer func() { o.window.complete(time.Now(), outcomes) }()
@@ -119,8 +120,8 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 	return err
 }
 
-// sendable returns the records to send, with their remaining expiry interval, and where each is in the batch. Brokers and workers get no
-// expired messages [MQTT-3.3.2-5]. Other remote systems are logs, and also get expired messages.
+// sendable returns the records to send, with their remaining expiry interval, and where each is in the batch. MQTT brokers and Redis
+// workers get no expired messages [MQTT-3.3.2-5]. Other remote systems are treated as logs, and also get expired messages.
 func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, inBatch []int) {
 	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {

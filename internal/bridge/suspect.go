@@ -25,7 +25,7 @@ const (
 	maxDeliveredKeys = 1 << 16
 )
 
-// suspicion counts the connection failures of one record. It applies only while that record is the first of its lane.
+// suspicion counts the connection failures of one record. It applies only while that record is the first of its key that waits.
 type suspicion struct {
 	record    *connector.Record
 	failures  int
@@ -108,7 +108,7 @@ func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 }
 
 // blameRecord counts a connection failure against a record, and returns the record's outcome: a refusal if it is proven to be the cause.
-// The argument alone says that the batch had no other record.
+// The argument `alone` says that the batch had no other record.
 func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration, connErr error) error {
 	h, kafka := &o.health, o.plan.Kafka != nil
 	afterDelivery := h.healthy

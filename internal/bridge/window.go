@@ -73,7 +73,8 @@ func (w *window) unread() (from uint64, full bool) {
 	return w.next, w.bytes >= windowBytes
 }
 
-// stalled reports whether the window is full of records that wait in lanes. While a bridge catches up, it is full of fresh records.
+// stalled reports whether the window is full of records that wait in lanes. A bridge that is catching up is not stalled: its window is full
+// of records that have not been tried yet.
 func (w *window) stalled() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,7 +99,8 @@ func (w *window) add(records []*connector.Record, next uint64) {
 	}
 }
 
-// take returns the next batch of at most size records, without suspects. Unless it is empty, complete must be called before the next take.
+// take returns the next batch of at most size records, without those suspected of breaking the connection (suspect.go). Unless the batch is
+// empty, complete must be called before the next take.
 func (w *window) take(now time.Time, size int) []*connector.Record {
 	return w.takeKeys(now, size, func(string) bool { return true })
 }

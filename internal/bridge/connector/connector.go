@@ -63,28 +63,32 @@ type From struct {
 type Traits struct {
 	// Servers are the addresses to connect to, as the settings have them.
 	Servers []string
-	// Commits says that a batch and the bridge's position are written in one transaction. See Conn.Send and PartialCommitter.
+	// Commits says that a batch and the bridge's position in the ordered stream are written to the remote system in one transaction. See
+	// Conn.Send and PartialCommitter.
 	Commits bool
 	// EndsLoops says that a message which the bridge has sent does not come back through it.
 	EndsLoops bool
-	// Unmarked is the server's address if messages cannot carry the ViaMark. Two bridges to such a server could form a loop.
+	// Unmarked is the server's address if messages to it cannot carry the list of clusters that they have passed (ViaMark). Two bridges to
+	// such a server could form a loop.
 	Unmarked string
 	// Exclusive is a key and value, such as a client ID, that no other bridge may use: the two would disconnect each other.
 	Exclusive string
 	// Events says that the connector can send client events.
 	Events bool
-	// Replies says that Receive must run although Bridge.In is empty, and that its messages are published on their own Topic.
+	// Replies says that the remote system answers sent messages: Receive must run although Bridge.In is empty, and each received message is
+	// published on its own Topic.
 	Replies bool
 }
 
-// Lease reports whether this node may still send. It is called before every write to the network, from any goroutine.
+// Lease reports whether this node still owns the bridge and may send. It is called before every network write, from any goroutine.
 type Lease func() bool
 
-// Dial connects, and fences earlier owners off if the remote system supports that. The context only bounds the call.
+// Dial connects. If the remote system supports it, Dial also stops the nodes that ran the bridge earlier from writing (fencing). The
+// context only bounds the call.
 type Dial func(ctx context.Context, lease Lease) (Conn, error)
 
-// SendSlice is how long a Send that does not commit may start new requests. Then it returns, so that the bridge can store its progress and
-// a slow key does not hold up the others.
+// SendSlice is how long a Send without Traits.Commits may start new requests. Then it returns, so that the bridge can store its progress
+// and slow records with one Record.Key do not hold up the others.
 const SendSlice = time.Second
 
 // Conn is a connection to the remote system. One Send and one Receive may run at the same time. After either has returned an
@@ -95,9 +99,9 @@ type Conn interface {
 	// Send writes records, those of one key in their order. It returns an outcome for each, even with an error: nil if the
 	// remote system has the record, a *Refusal, ErrUnsent, or the reason to try it again later.
 	//
-	// With Traits.Commits, the argument through is stored with the records. If one record is refused, all others are ErrUnsent, so that
-	// the bridge can store the dead letter before the position moves past it. After an error, the next connection's Committed tells what
-	// was written.
+	// With Traits.Commits, the position in the argument `through` is stored with the records. If one record is refused, all others are
+	// ErrUnsent, so that the bridge can store the refused one as a dead letter before the position moves past it. After an error, the next
+	// connection's Committed tells what was written.
 	Send(ctx context.Context, records []Record, through RecordID) (outcomes []error, err error)
 	// Receive hands messages to the inbox until the context ends or the connection fails.
 	Receive(ctx context.Context, inbox Inbox) error
@@ -110,7 +114,7 @@ type Inbox interface {
 	// Take returns nil once the messages have been ordered in this order, or dropped for good. Only then are they
 	// acknowledged. Take itself checks their topics and sizes.
 	Take(ctx context.Context, messages []Incoming) error
-	// Offsets returns the highest offset that has been ordered for each source. The caller owns the map.
+	// Offsets returns the highest offset that has been ordered for each Incoming.Source. The caller owns the map.
 	Offsets(ctx context.Context) (map[string]Offset, error)
 }
 
@@ -158,8 +162,9 @@ func Unsent(n int) []error {
 	return outcomes
 }
 
-// PartialCommitter is a Conn with Traits.Commits whose Send may commit the records of some targets while those of another wait. While an
-// earlier record waits, Send's argument through is zero, and the connector stores a position for each target that it writes to.
+// PartialCommitter is a Conn with Traits.Commits whose Send may commit the records of some targets (Kafka topics, Redis streams) while
+// those of another wait. While an earlier record waits, Send's argument `through` is zero, and the connector stores a position for each
+// target that it writes to.
 type PartialCommitter interface {
 	// TargetPositions returns those positions as of when the connection was made, if they were stored under the same Bridge.Rules.
 	TargetPositions() map[string]RecordID
@@ -169,7 +174,7 @@ type PartialCommitter interface {
 func (b Bridge) RulesHash() string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(b.Rules))) }
 
 // ErrDenied is wrapped by the outcome of a record that the remote system has denied, when it is unclear whether it denies only this record
-// or all. The key is retried with up to MaxDenied records, since the answers to the later records show which case it is.
+// or all. The next try sends up to MaxDenied records with the same key, since the answers to the later ones show which case it is.
 var ErrDenied = errors.New("denied")
 
 // MaxDenied is how many records of a key may be denied in a row before the rest is held back.

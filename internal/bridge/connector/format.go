@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// The headers of a Kafka record and the fields of a Redis entry, besides the marks and the user properties.
+// The headers of a Kafka record and the fields of a Redis entry, besides user properties and the ID and loop marks (marks.go).
 const (
 	PayloadField = "payload" // only in Redis
 

@@ -15,11 +15,13 @@ const (
 	ViaMark = "foxmq-via" // the clusters that the message has passed, separated by commas
 )
 
-// OriginMark is the user property with the first IDMark that a message had. It lets receivers detect duplicates from earlier bridges.
+// OriginMark is the user property with the first IDMark that a message had. With it, receivers detect duplicates that an earlier bridge on
+// the message's way has made.
 const OriginMark = "foxmq-origin"
 
 // FetchedMark is the user property that lists the clusters from and into which a bridge has imported a message. It becomes part of the
-// ViaMark when the message is sent on. A client may copy it into a reply; a copied ViaMark would get the reply dropped.
+// ViaMark when the message is sent on. It is separate since a client may copy properties into a reply, and a reply with a copied ViaMark
+// would be dropped as a loop.
 const FetchedMark = "foxmq-fetched"
 
 // ClusterProperty is the user property of a CONNACK in which a cluster tells its ID to the bridge of another cluster.

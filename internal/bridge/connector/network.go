@@ -19,7 +19,7 @@ import (
 
 // Network has the settings that all connectors share.
 type Network struct {
-	Timeout    Duration `toml:"timeout"`     // for an answer
+	Timeout    Duration `toml:"timeout"`     // how long to wait for an answer
 	CAFile     string   `toml:"ca-file"`     // authorities of the server's certificate; default: the system's
 	CertFile   string   `toml:"cert-file"`   // the bridge's own certificate
 	KeyFile    string   `toml:"key-file"`    // its key

@@ -12,7 +12,7 @@ import (
 type RecordID struct {
 	Index  uint64
 	Number uint32  // within the index: one transaction can send several messages
-	Event  [8]byte // the start of the event's ID, since indexes are reused after all machines have lost power
+	Event  [8]byte // the start of the consensus event's ID, since indexes are reused after all machines have lost power
 }
 
 // String returns INDEX-NUMBER-EVENT, the record's idempotency key.
@@ -57,7 +57,7 @@ type Record struct {
 	ID     RecordID
 	Time   time.Time // consensus time
 	Key    string    // records with the same key keep their order
-	Target string    // the Kafka topic, MQTT topic, stream or channel; for a webhook or workers, the topic to report
+	Target string    // the Kafka topic, MQTT topic, stream or channel; for a webhook or Redis workers, the topic named in the request
 
 	Node     string // the node that the client is connected to
 	ClientID string
@@ -72,11 +72,12 @@ type Offset [2]uint64
 type Incoming struct {
 	Message // Topic is the MQTT topic that the message carries, or else Name
 
-	From int    // the index of the matching rule in Bridge.In; -1 for a worker's reply
+	From int    // the index of the matching rule in Bridge.In; -1 for a Redis worker's reply to a request
 	Name string // the Kafka topic, MQTT topic, stream or channel
 	Key  string // of a Kafka record
 
-	// With a Source, the message only takes effect if Offset is above the last one of that source.
+	// Source names what Offset counts in, such as a Kafka partition. If it is set, the message only takes effect if Offset is above the
+	// last one of that source.
 	Source string
 	Offset Offset
 	// Stored marks a message from another broker's retained store. It takes effect only if this cluster has no newer or equal value.
@@ -94,8 +95,8 @@ type Mirror interface {
 	Retains(from int) bool
 	// Unconfirmed returns the remote topics of retained messages that the bridge once imported, and for which no Stored message has come.
 	Unconfirmed() []string
-	// Finish deletes the retained messages of the asked topics that are still unconfirmed, and records that both brokers agree again. The
-	// argument cluster is the remote cluster's ID, or "".
+	// Finish deletes the retained messages of those topics in `asked` for which still no Stored message has come, and records that both
+	// brokers have the same retained messages again. The argument cluster is the remote cluster's ID, or "".
 	Finish(ctx context.Context, asked []string, cluster string) error
 }
 

@@ -121,7 +121,7 @@ type Login struct {
 	Password *Secret `toml:"password"`
 }
 
-// Want returns an error with the text unless ok is true. Checks pass such results to cmp.Or.
+// Want returns an error with the text unless ok is true. Settings.Check passes such results to cmp.Or to get the first error.
 func Want(ok bool, text string) error {
 	if ok {
 		return nil

@@ -83,7 +83,8 @@ func (s *Settings) mechanism(password string) sasl.Mechanism {
 	return plain.Auth{User: s.Username, Pass: password}.AsMechanism()
 }
 
-// watch returns a lease whose expiry cancels all requests. Otherwise the client would repeat a prevented write until the timeout.
+// watch wraps the lease (this node's right to send), so that its expiry cancels all requests. Otherwise the Kafka client would repeat a
+// write that the lease prevents until the timeout.
 func (c *conn) watch(lease connector.Lease) connector.Lease {
 	leased, expire := context.WithCancel(context.Background())
 	c.leased = leased
@@ -117,7 +118,8 @@ func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	return c, nil
 }
 
-// takeOver fences off the previous owner, so that Kafka ends that owner's open transaction. Then it reads the stored position.
+// takeOver fences off the node that ran the bridge before, so that Kafka ends that node's open transaction. Then it reads the bridge's
+// position from Kafka.
 func (c *conn) takeOver(ctx context.Context) error {
 	if err := c.client.Ping(ctx); err != nil || c.id == "" {
 		return err

@@ -21,8 +21,8 @@ import (
 // An offset must belong to a partition, so it goes to partition 0 of a topic that the transaction writes to. The offset itself is a serial
 // number, which identifies the newest position among those of several topics.
 //
-// While records wait for a topic, the position cannot move. Each topic that is written to then gets "POSITION LAST RULES", where LAST is
-// its own last record, and RULES is Bridge.RulesHash.
+// While records wait for a missing or forbidden topic, the position cannot move. Each topic that is written to then gets the metadata
+// "POSITION LAST RULES", where LAST is its own last record, and RULES is Bridge.RulesHash.
 
 // loadPosition reads the newest position.
 func (c *conn) loadPosition(ctx context.Context) error {

@@ -211,7 +211,7 @@ func (c *consumer) incoming(t *topic, k *kgo.Record) connector.Incoming {
 const noID = "00000000000000000000000000000000"
 
 // identity distinguishes a topic from a deleted one of the same name. The offsets of its partitions are stored as NAME/LABEL/PARTITION. The
-// bridge's note has the identities, by name.
+// identities are kept in the replicated state (connector.Note), by topic name.
 type identity struct {
 	ID    string `json:"id"`    // the last topic ID that the brokers have reported
 	Label string `json:"label"` // the ID when reading began

@@ -93,7 +93,7 @@ func rejected(err error) bool {
 	}, code)
 }
 
-// refusesCompression reports whether Kafka objects to the codec. Event Hubs answers with the first code.
+// refusesCompression reports whether Kafka objects to the codec. Azure Event Hubs answers with the first of the error codes below.
 func (c *conn) refusesCompression(err error) bool {
 	return c.settings.Compression != "none" && (errors.Is(err, kerr.UnsupportedForMessageFormat) || errors.Is(err, kerr.UnsupportedCompressionType))
 }

@@ -17,7 +17,8 @@ import (
 
 var errTimeout = errors.New("no answer from the broker within the timeout")
 
-// conn is a connection to the broker. All owners use the same client ID, so the broker closes the previous owner's connection.
+// conn is a connection to the broker. Every node that runs the bridge uses the same client ID, so the broker closes the previous node's
+// connection.
 type conn struct {
 	settings *Settings
 	bridge   connector.Bridge

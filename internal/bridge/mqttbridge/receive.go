@@ -80,7 +80,8 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	return group.Wait()
 }
 
-// take passes a batch to the inbox, and then acknowledges it. A mirror also gets the stored messages that came from this cluster.
+// take passes a batch to the inbox, and then acknowledges it. Messages that have been in this cluster before are left out, except those
+// from the broker's retained store if `mirrors` is set.
 func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, seen deduplicator, batch []delivery) error {
 	var messages []connector.Incoming
 	cluster := c.cluster()
@@ -130,8 +131,9 @@ const buckets = 1024
 // deduplicator recognises messages that a broker sends again because their acknowledgements were lost. They have the DUP flag and their
 // original packet ID [MQTT-4.4.0-1].
 //
-// The packet ID selects a bucket. Each bucket is a source in the replicated state, so it is updated atomically with the message. Its offset
-// is the count of the bucket's messages and a hash of the last one. That pair is also the message's ID.
+// The packet ID selects a bucket. Each bucket has an offset in the replicated state (see connector.Incoming.Source), which is updated
+// atomically with the message. The offset is the count of the bucket's messages and a hash of the last one. That pair is also the message's
+// ID.
 type deduplicator struct {
 	bridge  string
 	offsets map[string]connector.Offset
@@ -155,7 +157,8 @@ func (r deduplicator) admit(d *delivery) bool {
 }
 
 // countsUp reports whether the broker counts its packet IDs upwards, and so overwrites a bucket before it reuses an ID. Other brokers take
-// the lowest free ID, and never exceed the buckets. They may reuse an ID for a new message with the same content, which must not be lost.
+// the lowest free ID, which never exceeds the number of buckets. They may reuse an ID for a new message with the same content, which must
+// not be lost.
 func (r deduplicator) countsUp(packetID uint16) bool {
 	return packetID > buckets || uint16(r.offsets["1"][1]) > buckets
 }

@@ -55,7 +55,8 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 	return mirror.Finish(ctx, asked, c.cluster())
 }
 
-// awaitBacklog waits for the messages queued in the session. Otherwise those with the retain flag would count as stored messages.
+// awaitBacklog waits for the messages queued in the session. Otherwise those with the retain flag would seem to come from the broker's
+// retained store.
 func (c *conn) awaitBacklog(ctx context.Context) error {
 	for round, before := 0, uint64(0); round < backlogRounds; round++ {
 		err := c.catchUp(ctx)
@@ -68,7 +69,8 @@ func (c *conn) awaitBacklog(ctx context.Context) error {
 	return nil
 }
 
-// probeMark is an invalid QoS that marks the filters of a probe in the note, so that the next connection can remove them.
+// probeMark is an invalid QoS that marks the temporary subscriptions of probe in the stored session, so that the next connection can remove
+// them.
 const probeMark = 3
 
 // probe subscribes to single topics for their retained messages, and returns those that the broker has granted. A wildcard is not enough to

@@ -82,8 +82,8 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 	return nil
 }
 
-// packet returns a record's PUBLISH, which never has QoS 2. The next owner does not know which packet IDs the session still holds, and the
-// broker would drop a new message with such an ID as a duplicate.
+// packet returns a record's PUBLISH, which never has QoS 2. The next node to run the bridge does not know which packet IDs the session
+// still holds, and the broker would drop a new message with such an ID as a duplicate.
 func (c *conn) packet(r *connector.Record) *mqtt.Publish {
 	broker := c.client.Connack()
 	p := &mqtt.Publish{Topic: r.Target, Payload: r.Payload, QoS: min(r.QoS, 1), Retain: r.Retain && !broker.RetainUnavailable}

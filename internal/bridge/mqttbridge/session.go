@@ -22,8 +22,8 @@ const (
 	maxDoublings = 6
 )
 
-// session is what the cluster knows about the bridge's session on the broker; it is kept in the bridge's note. A CONNACK
-// only says that a session exists, not that it has the subscriptions which the settings ask for.
+// session is what the cluster knows about the bridge's session on the broker; it is kept in the replicated state (connector.Note). A
+// CONNACK only says that a session exists, not that it has the subscriptions which the settings ask for.
 type session struct {
 	Filters []connector.From `json:"filters,omitempty"` // what the broker has granted
 	// Unsure says that a CONNECT was sent but its answer not stored. It may have replaced a lost session with an empty one.

@@ -107,7 +107,8 @@ func (s *Settings) bridgeBit() bool { return !s.v5() && (s.BridgeBit == nil || *
 
 func (s *Settings) keepAlive() time.Duration { return s.KeepAlive.Or(30 * time.Second) }
 
-// window is 1 by default in MQTT 5, where a broker may turn a message down for now and take the next one.
+// window returns how many messages of one key may be unacknowledged. It is 1 by default in MQTT 5, where a broker may turn a message down
+// for now and take the next one, which would change their order.
 func (s *Settings) window() int {
 	if s.v5() {
 		return cmp.Or(s.Window, 1)

@@ -17,7 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// The library would otherwise print the errors that it returns, bypassing the node's log. This also covers the user sources.
+// The library would otherwise print the errors that it returns, bypassing the node's log. The setting is global, so it also applies to
+// logins by Redis (users/sources).
 func init() { logging.Disable() }
 
 // blockTime is how long a read waits for entries. The empty answer after that time shows that Redis is up.
@@ -90,7 +91,7 @@ func (c *conn) subscribe(ctx context.Context, s *redis.PubSub) error {
 	return err
 }
 
-// listen calls take with batches of the subscription's messages, until something fails. It also runs the function beside, if not nil.
+// listen calls take with batches of the subscription's messages, until something fails. Meanwhile it runs `beside`, unless that is nil.
 func (c *conn) listen(ctx context.Context, beside func(context.Context) error, take func([]*redis.Message) error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	defer c.closeOnCancel(ctx)()

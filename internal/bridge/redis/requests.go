@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// The names that mqttd's workers know.
+// The names that workers written for the broker mqttd expect. A worker is a program that answers requests through Redis.
 const (
 	requestPrefix   = "mqttd:request:"
 	requestChannel  = "mqttd:mcp:requests"
@@ -36,7 +36,7 @@ type request struct {
 	ResponseTopic string `json:"response_topic"`
 }
 
-// openRequest is kept in Redis until the response comes, so that any owner of the bridge can deliver the response.
+// openRequest is kept in Redis until the response comes, so that whichever node runs the bridge then can deliver the response.
 type openRequest struct {
 	request
 	Bridge          string `json:"bridge"`

@@ -19,7 +19,7 @@ import (
 const (
 	ownerField    = "owner" // the token of the newest connection, which alone may write
 	positionField = "place"
-	// targetPositionField is followed by a stream's name. It has that stream's own position and Bridge.RulesHash.
+	// targetPositionField, followed by a stream's name, is the field with the last record written to that stream, and Bridge.RulesHash.
 	targetPositionField = "place:"
 )
 

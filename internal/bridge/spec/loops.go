@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// checkLoops refuses a bridge if messages would return to the cluster without a mark by which to recognise them.
+// checkLoops refuses a bridge if messages would return to the cluster without the property that lists the clusters they have passed. The
+// argument `before` has the bridges that precede it in the file.
 func (p *Plan) checkLoops(before []*Plan) (err error) {
 	if !p.Traits.EndsLoops {
 		err = p.checkReturn(p)
@@ -22,7 +23,7 @@ func (p *Plan) checkLoops(before []*Plan) (err error) {
 	return err
 }
 
-// checkCircle returns an error if another bridge, back, would import a message that p has sent, and p would send it again.
+// checkCircle returns an error if the bridge `back` would import a message that p has sent, and p would send it again.
 func (p *Plan) checkCircle(back *Plan) error {
 	again := slices.DeleteFunc(slices.Clone(back.In), func(in In) bool {
 		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.pattern(in.filter()), out.Filter) })
@@ -30,7 +31,7 @@ func (p *Plan) checkCircle(back *Plan) error {
 	return p.checkReturn(&Plan{Table: Table{Name: back.Name, In: again}})
 }
 
-// checkReturn returns an error if back, a bridge to the same server, would import a message that p has sent.
+// checkReturn returns an error if `back`, a bridge to the same server, would import a message that p has sent.
 func (p *Plan) checkReturn(back *Plan) error {
 	overlap := channelsOverlap
 	if p.MQTT != nil {

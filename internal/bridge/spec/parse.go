@@ -27,14 +27,14 @@ const (
 // Defaults and bounds.
 const (
 	defaultEventsTo = "foxmq-events"
-	maxFrom         = replica.MaxBridgeSource - 64 // leaves room for the partition or database in the name of a source
+	maxFrom         = replica.MaxBridgeSource - 64 // leaves room for the partition or database in the name under which an offset is stored
 	defaultBatch    = 1000
 	kafkaBatch      = 10_000 // a transaction takes several round trips
 	maxBatch        = 20_000
 	defaultRetryMin = 100 * time.Millisecond
 	defaultRetryMax = 10 * time.Second
 	defaultLimit    = 1 << 30
-	minLimit        = 4 << 20 // the stream is measured in segments of 1 MiB
+	minLimit        = 4 << 20 // the backlog is measured in history segments of 1 MiB
 )
 
 type document[T any] struct {

@@ -63,11 +63,11 @@ func (d *denials) accepted(began time.Time, records []connector.Record) {
 	}
 }
 
-// classify returns the outcome of the denied records[key[0]], and whether to try the next record of its key. The argument before counts the
-// key's denied records that precede it, and lastAccepted was read before its request.
+// classify returns the outcome of the denied records[key[0]], and whether to try the next record of its key. The argument `before` counts
+// the key's denied records that precede it. The argument lastAccepted is d.lastAccepted as it was before this record's request.
 //
-// If the server is repaired between two such requests, the first record becomes a dead letter needlessly. To make that rare, the records
-// behind a denied one are tried only once a minute.
+// If the server is repaired between the requests for a denied record and for the next one, the first becomes a dead letter needlessly. To
+// make that rare, the records behind a denied one are tried only once a minute.
 func (d *denials) classify(records []connector.Record, key []int, before int, lastAccepted time.Time, cause error) (outcome error, tryNext bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

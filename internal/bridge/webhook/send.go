@@ -116,7 +116,7 @@ func (c *conn) sendBatch(ctx context.Context, records []connector.Record, outcom
 	return c.sendBatch(ctx, records[half:], outcomes[half:])
 }
 
-// encode returns the idempotency key and the body of a request. Without the setting batch, it has one record.
+// encode returns the idempotency key and the body of a request. Unless Settings.Batch is set, a request has one record.
 func (c *conn) encode(records []connector.Record) (key string, body []byte) {
 	objects, hash := make([][]byte, len(records)), sha256.New()
 	for i := range records {
