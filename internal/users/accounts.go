@@ -35,7 +35,7 @@ type accounts struct {
 	hashes         map[string]*passwords.Hash // by name; the names in all fields are normalized
 	limits         map[string]Limits          // of users with limits
 	names          []string                   // keys of hashes, sorted
-	slow           []*passwords.Hash          // the hashes that are not of generated secrets
+	slow           []*passwords.Hash          // the hashes that are slow to check: all but those of random secrets from NewSecret
 }
 
 func parseAccounts(path string, data []byte) (*accounts, error) {

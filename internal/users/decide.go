@@ -123,7 +123,7 @@ func (q *Question) Decide(r Rights) Verdict {
 	}
 	group, filter, _ := topic.Parse(q.Topic)
 	some, all := r.MayRead(q.User, q.Client, filter, q.QoS)
-	partly := some && !all && group == "" // a group would lose the messages that its member may not read
+	partly := some && !all && group == "" // not for a shared subscription, which would lose the messages that its member may not read
 	v := Verdict{May: all || partly, Partly: partly}
 	if !q.Plain && topic.IsDirect(filter) {
 		v.note = "a direct message reaches its client without a subscription or a permission"
@@ -132,7 +132,7 @@ func (q *Question) Decide(r Rights) Verdict {
 }
 
 func (q *Question) decidePublish(r Rights) Verdict {
-	clears := q.Retain && q.Empty // clearing must work: the message may have been retained before the prefix became special
+	clears := q.Retain && q.Empty // clearing must work: the message may have been retained before $to/ and $queue/ became special
 	switch name := q.Topic; {
 	case !strings.HasPrefix(name, "$"): // most topics
 	case topic.IsSystem(name) && name != topic.BridgeState(q.Client):

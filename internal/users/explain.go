@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Explain answers a question, and says why. The function name describes a rule, given its number in the list of NewRules, from 1; 0 stands
-// for the default.
+// Explain answers a question, and says why. The argument `name` returns the description of a rule, given its number in the list of
+// NewRules, from 1; 0 stands for the default.
 func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, why string) {
 	w := tracer{Rules: r}
 	v := q.Decide(&w)
@@ -36,7 +36,7 @@ func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, wh
 type tracer struct {
 	*Rules
 	allowed, denied *check
-	unaddressed     bool // no rule matches a direct message
+	unaddressed     bool // no rule matches the topic of a message to one client ($to/...)
 }
 
 // MayPublish implements Rights.

@@ -17,8 +17,8 @@ const (
 	maxDelay     = 4 * time.Second
 )
 
-// Limits on the waiting logins of one address, including delayed answers. The first applies while the address is being slowed. The second
-// applies otherwise, and is large because a whole fleet may share an address.
+// Limits on the waiting logins of one address, including delayed answers. The first applies while the address's answers are being delayed.
+// The second applies otherwise, and is large because a whole fleet may share an address.
 const (
 	maxWaitingSlowed     = 64
 	maxWaitingPerAddress = maxQueued

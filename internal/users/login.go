@@ -19,8 +19,8 @@ var (
 	ErrBusy  = errors.New("too many logins wait for their turn")
 )
 
-// authenticator checks passwords. A check is expensive on purpose, so checks wait for a share of the processors. Generated secrets and
-// recent successful logins need no such check. So MQTT traffic continues when a thousand clients reconnect at once.
+// authenticator checks passwords. A check is expensive on purpose, so checks wait for a share of the processors. Random secrets from
+// NewSecret and recent successful logins need no such check. So MQTT traffic continues when a thousand clients reconnect at once.
 type authenticator struct {
 	queue      *loginQueue
 	processors *processors

@@ -16,7 +16,7 @@ const maxQueued = 8192
 type loginQueue struct {
 	mu     sync.Mutex
 	free   int                  // free permits; negative while withdrawn spare permits are still in use; guarded by mu
-	spare  int                  // permits that were added for spare processors; guarded by mu
+	spare  int                  // permits that were added for otherwise idle processors; guarded by mu
 	queued int                  // logins that wait or have a permit; guarded by mu
 	lines  map[netip.Addr]*line // of the addresses of those logins; guarded by mu
 	order  []*line              // lines with waiting logins, the next to be served first; guarded by mu
@@ -35,8 +35,8 @@ func newLoginQueue(permits int) *loginQueue {
 	return &loginQueue{free: permits, lines: map[netip.Addr]*line{}}
 }
 
-// enter waits for a permit. It returns ErrBusy if the queue is full, if the address has limit logins in it, or if ctx ends first. After
-// success the caller must call leave.
+// enter waits for a permit. It returns ErrBusy if the queue is full, if the address already has `limit` logins in it, or if ctx ends first.
+// After success the caller must call leave.
 func (r *loginQueue) enter(ctx context.Context, from netip.Addr, limit int) error {
 	t, err := r.enqueue(from, limit)
 	if err != nil {

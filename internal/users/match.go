@@ -98,7 +98,7 @@ func (l *levels) wildcardMatches(level string) bool {
 	return l.depth > 0 || !strings.HasPrefix(level, "$")
 }
 
-// covers reports whether outer matches every topic that inner matches. Both are valid, and the names fit into outer.
+// covers reports whether the filter outer matches every topic that the filter inner matches. Both are valid, and n.fit(outer) holds.
 func (n names) covers(outer, inner string) bool {
 	o, i := levelsOf(outer), levelsOf(inner)
 	for o.next() {
@@ -123,7 +123,7 @@ func (n names) covers(outer, inner string) bool {
 	return !i.next()
 }
 
-// overlaps reports whether some topic matches both filters. Both are valid, and the names fit into a.
+// overlaps reports whether some topic matches both filters. Both are valid, and n.fit(a) holds.
 func (n names) overlaps(a, b string) bool {
 	la, lb := levelsOf(a), levelsOf(b)
 	for {

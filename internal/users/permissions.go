@@ -83,8 +83,8 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	return p, nil
 }
 
-// addTo adds the rules of an entry. An action that is neither allowed nor denied is denied, unless the entry has exact, qos or retain. With
-// an error it returns the key that is wrong.
+// addTo adds the rules of an entry. An action that is neither allowed nor denied is denied, unless the entry sets `exact`, `qos` or
+// `retain`. With an error it returns the TOML key that is wrong.
 func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
 	r := Rule{Filter: e.Filter.Value, Exact: e.Exact}
 	if e.QoS != nil {

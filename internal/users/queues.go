@@ -15,9 +15,9 @@ func (r *Rules) MayJoin(user, client, queue, filter string, qos byte) (join, cre
 	return c.allow, create
 }
 
-// joining returns the check that decides. A rule that denies the queue applies wherever it is in the list. A rule that allows the queue
-// makes the right to read its topics unnecessary, unless an earlier rule denies some of them. Such a rule does not let the client create
-// the queue with a filter of its own choice, which would be a way to read everything.
+// joining returns the check that decides whether the client may join the queue. A rule that denies the queue applies wherever it is in the
+// list. A rule that allows the queue makes the right to read its topics unnecessary, unless an earlier rule denies some of them. Such a
+// rule does not let the client create the queue with a filter of its own choice, which would be a way to read everything.
 func (r *Rules) joining(who names, queue, filter string, in cases) (decides *check, create bool) {
 	at, part := r.queueRule(who, queue, in, func(c *check, who names, part string) bool {
 		switch {
@@ -65,8 +65,8 @@ func (r *Rules) before(at int) *Rules {
 	return &Rules{subscribe: r.subscribe[:at], otherwise: r.subscribe[at]}
 }
 
-// queueRule returns the index in r.subscribe and the PART of the first check that names the queue and fits, or -1. A dead letter queue has
-// the rules of its queue, unless a rule spells out its own name.
+// queueRule returns the index in r.subscribe and the PART of the first check that names the queue and that `fits` accepts, or -1. A dead
+// letter queue has the rules of its queue, unless a rule spells out its own name.
 func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check, who names, part string) bool) (at int, part string) {
 	live := strings.TrimSuffix(queue, topic.DeadSuffix)
 	at = -1

@@ -69,7 +69,8 @@ func caseOf(qos byte, retain bool) cases {
 	return 1 << qos
 }
 
-// NewRules validates the rules. If open is set, what no rule matches is allowed. A superuser has open set, and AddressAll as the only rule.
+// NewRules validates the rules. If `open` is true, what no rule matches is allowed. For a superuser, it is true and AddressAll is the only
+// rule.
 func NewRules(list []Rule, open bool) (*Rules, error) {
 	r := &Rules{otherwise: check{allow: open}}
 	for i := range list {
@@ -123,7 +124,7 @@ func (r *Rule) cases() cases {
 	return in
 }
 
-// verbatim leaves placeholders unchanged when it is filled in.
+// verbatim is a pair of names that replaces %u and %c by themselves, so that a filter is matched literally.
 var verbatim = names{user: "%u", client: "%c"}
 
 // resolve returns the filter and the names to match it with, and whether the check applies to the client. If the client's names do not fit
@@ -156,7 +157,7 @@ func (r *Rules) MayPublish(user, client, topic string, qos byte, retain bool) bo
 	return r.publishing(names{user, client}, topic, caseOf(qos, retain)).allow
 }
 
-// publishing returns the check that decides.
+// publishing returns the check that decides whether the client may publish to the topic.
 func (r *Rules) publishing(who names, topic string, in cases) *check {
 	for i := range r.publish {
 		if c := &r.publish[i]; c.cases&in != 0 && c.covers(who, topic) { // a topic name, as a filter, matches only itself
@@ -219,8 +220,8 @@ func (r *Rules) MayReceive(user, client, topic string) bool {
 // AddressAll allows direct messages to all clients. It is the only rule of a superuser.
 var AddressAll = Rule{Allow: true, Publish: true, Filter: topic.DirectPrefix + "#"}
 
-// MayAddress reports whether the client may send a direct message. That needs a rule that allows it and names $to, since a wildcard does
-// not match that.
+// MayAddress reports whether the client may send a direct message, to $to/<client id>. That needs an allowing rule whose filter begins with
+// $to, since a wildcard does not match that level.
 func (r *Rules) MayAddress(user, client, topic string, qos byte, retain bool) bool {
 	c := r.publishing(names{user, client}, topic, caseOf(qos, retain))
 	return c.allow && c != &r.otherwise

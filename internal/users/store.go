@@ -97,9 +97,9 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 // Reload makes Run reload the files now.
 func (s *Store) Reload() { s.watcher.Reload() }
 
-// Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. A correct generated secret never waits. Any other
-// check takes some milliseconds, and under load waits in a queue until ctx ends. The answer is delayed for addresses with many failures. A
-// client without an address passes the zero one.
+// Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. A correct secret from NewSecret never waits. Any
+// other check takes some milliseconds, and under load waits in a queue until ctx ends. The answer is delayed for addresses with many
+// failures. For a client without an IP address, pass the zero netip.Addr.
 func (s *Store) Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (*Login, error) {
 	user = Normal(user)
 	a := s.accounts.Load()
@@ -112,7 +112,8 @@ func (s *Store) Authenticate(ctx context.Context, from netip.Addr, user string, 
 }
 
 // Verify checks a password against a hash from outside users.toml, with the same queue and errors as Authenticate. If the user has no hash,
-// known is false, and h is another user's hash or nil. For a user whom no source knows, call Authenticate instead.
+// known is false, and h is nil or another user's hash, so that timing does not reveal which users exist. For a user whom no login source
+// (package sources) knows, call Authenticate instead.
 func (s *Store) Verify(
 	ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) error {
@@ -181,7 +182,7 @@ func (s *Store) Files() Files {
 	files := Files{Users: append([]string{}, a.names...), Anonymous: a.allowAnonymous}
 	var content map[string]any
 	if p := s.permissions.Load(); tomlfile.Decode(p.file, p.text, &content) == nil && len(content) > 0 {
-		files.Permissions, _ = json.Marshal(content) // texts, numbers and booleans
+		files.Permissions, _ = json.Marshal(content) // texts, numbers and booleans cannot fail
 	}
 	return files
 }

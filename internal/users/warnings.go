@@ -69,7 +69,7 @@ func (p *permissions) unknownUsers(a *accounts) (unknown []string) {
 	return unknown
 }
 
-// unknownEscape matches a % before a letter that makes no placeholder.
+// unknownEscape matches % followed by a letter other than those of the placeholders %u and %c.
 var unknownEscape = regexp.MustCompile(`%[abd-tv-zA-Z]`)
 
 // seemsPlaceholder reports whether a filter has something that looks like a placeholder but is none.

@@ -135,7 +135,7 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 	return list
 }
 
-// denyAll ends a list whose remaining rules cannot be applied safely, whatever the source's default is.
+// denyAll ends a list whose remaining rules cannot be applied safely. It denies all else, even if the configured default is to allow.
 var denyAll = users.Rule{Publish: true, Subscribe: true, Filter: "#"}
 
 // fillsWholeLevels reports whether each placeholder of a pattern is a whole level, and its name is one level.
@@ -151,7 +151,7 @@ func fillsWholeLevels(pattern, user, client string) bool {
 
 func hasPlaceholder(s string) bool { return strings.Contains(s, "%u") || strings.Contains(s, "%c") }
 
-// partial returns the first pattern that allows and has a placeholder within a level, or "".
+// partial returns the first allowing pattern in which a placeholder is only part of a topic level, or "".
 func (a *acl) partial() string {
 	for _, r := range a.patterns.allowed {
 		if !fillsWholeLevels(r.Filter, "user", "client") {

@@ -85,8 +85,8 @@ func (f *Files) Refresh(force bool) (changed bool) {
 	return changed
 }
 
-// User returns a user's password hash. Listed says that the file has the user, and known that the line is valid. If known is false, h is
-// another user's hash, or nil.
+// User returns a user's password hash. The result `listed` says that the file has the user, and `known` that the user's line is valid. If
+// known is false, h is nil or another user's hash, to check against so that timing does not reveal which users exist.
 func (f *Files) User(name string) (h *passwords.Hash, listed, known bool) {
 	l := f.logins.Load()
 	if h, listed = l.hashes[name]; h != nil {

@@ -99,7 +99,7 @@ func decodeKey(s string, size int) ([]byte, error) {
 	return nil, errDigest
 }
 
-// newPlain returns a password that is stored as it is. Digests are compared, so that the time does not tell its length.
+// newPlain returns the Hash of a password that is stored in plain text. It compares digests, so that timing does not reveal the length.
 func newPlain(text, stored string) (*Hash, error) {
 	if stored == "" {
 		return nil, errors.New("the stored password is empty")

@@ -134,7 +134,7 @@ func newPBKDF2(text, digest string, iterations int, salt, key []byte) (*Hash, er
 		return nil, fmt.Errorf("the hash has %d iterations, want 1 to %d", iterations, maxIterations/blocks)
 	}
 	return derived(text, key, func(password []byte) []byte {
-		got, _ := pbkdf2.Key(d.new, string(password), salt, iterations, len(key)) // fails for longer keys only
+		got, _ := pbkdf2.Key(d.new, string(password), salt, iterations, len(key)) // fails only for keys longer than those accepted here
 		return got
 	}), nil
 }

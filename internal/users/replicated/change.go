@@ -60,7 +60,7 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	return s.submit(ctx, &replica.Put{Key: Space + users.Normal(name), If: replica.Always})
 }
 
-// put stores a user if the user's last change has the given index. The index 0 means that the user must not exist.
+// put stores a user, provided that the user's last change has the given stream index. The index 0 means that the user must not exist.
 func (s *Store) put(ctx context.Context, name string, u *User, index uint64) error {
 	if err := users.CheckName(name); err != nil && name != users.Everyone {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)

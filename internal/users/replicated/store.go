@@ -23,7 +23,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// Space begins the keys of the users' entries.
+// Space is the prefix of the users' keys in the replicated state.
 const Space = "user/"
 
 // Config configures a Store.
@@ -31,7 +31,7 @@ type Config struct {
 	Passwords Passwords
 	// Put submits a change, and returns its outcome when Changed has been called for it.
 	Put  func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
-	Open func() bool // whether what no rule matches is allowed
+	Open func() bool // reports whether an action that no rule matches is allowed
 	Log  *zap.Logger
 }
 

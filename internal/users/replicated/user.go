@@ -16,7 +16,7 @@ import (
 // safely add any field.
 type User struct {
 	Hash      string       `json:"hash,omitzero"`      // of the password, see passwords.Parse; "": there is none
-	Password  uint64       `json:"password,omitzero"`  // incremented for each new password, but not when a hash is renewed
+	Password  uint64       `json:"password,omitzero"`  // incremented for each new password, but not when the same one is hashed again
 	Superuser bool         `json:"superuser,omitzero"` // may do everything
 	Rules     []users.Rule `json:"rules,omitempty"`    // none: those of users.Everyone
 	users.Limits

@@ -215,8 +215,8 @@ func readQoS(text string) ([3]bool, error) {
 	return users.QoSList(list)
 }
 
-// add appends a rule whose filter is still in the source's notation. If the filter cannot be applied as intended, a rule that allows is
-// left out, and one that denies is widened or is an error.
+// add appends a rule whose filter is still in EMQX's notation. If the filter cannot be applied as intended, a rule that allows is left out,
+// and one that denies is made to match more topics or is an error.
 func (g *Grant) add(r users.Rule, who *subject) (err error) {
 	if shared, ok := strings.CutPrefix(r.Filter, "$share/"); ok && who != nil {
 		// A shared subscription is checked by its filter alone, as in EMQX, so only the filter can be denied.

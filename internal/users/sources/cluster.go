@@ -27,7 +27,7 @@ func newCluster(t *table) (Source, error) {
 	return clusterSource{}, err
 }
 
-// Ask implements Source. A certificate replaces the password.
+// Ask implements Source. A client with a certificate needs no password.
 func (clusterSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	if l.Cluster == nil {
 		return nil, ErrUnknown

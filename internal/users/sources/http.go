@@ -119,7 +119,7 @@ func (h *httpSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	case l.User == "" || l.Certified && !h.certified:
 		return nil, ErrUnknown
 	case !utf8.Valid(l.Password):
-		return nil, ErrWrong // JSON would make different passwords equal
+		return nil, ErrWrong // JSON replaces invalid UTF-8, which would make different passwords equal
 	}
 	request, err := h.request(ctx, l)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // managed wraps a Source with what all types share: limits, the cache, the validation of rules, and counters.
 type managed struct {
 	name, kind string
-	origin     string // the input that the source was opened with; see table.origin
+	origin     string // the settings and file contents that the source was opened with; see table.origin
 	source     Source
 	allow      bool // the default if no rule matches
 	timeout    time.Duration
@@ -156,7 +156,7 @@ func (m *managed) request(ctx context.Context, l *Login, ask func(context.Contex
 	return g, l.redactError(err)
 }
 
-// complete checks a grant, and applies the source's default.
+// complete validates a grant's rules, and applies the source's default for what no rule matches.
 func (m *managed) complete(g *Grant) (*Grant, error) {
 	if !g.Expires.IsZero() && !time.Now().Before(g.Expires) {
 		return nil, because(ErrWrong, "the login expired at %s", g.Expires.UTC().Format(time.RFC3339))

@@ -63,7 +63,7 @@ func (m *mosquittoSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	return m.recheck(l, h)
 }
 
-// recheck implements fileBased. A certificate replaces the password of a user in the file.
+// recheck implements fileBased. A user in the file who has shown a certificate needs no password.
 func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, error) {
 	h, listed, known := m.files.User(l.User)
 	switch {

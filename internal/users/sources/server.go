@@ -35,7 +35,7 @@ type endpoint struct {
 
 func (e *endpoint) address() string { return net.JoinHostPort(e.host, strconv.Itoa(int(e.port))) }
 
-// endpoint reads the keys of a database, which listens on the given port if they name none.
+// endpoint reads the settings of a database's server. The argument port is the default, for an address without one.
 func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 	host, number, err := net.SplitHostPort(s.Address)
 	if err != nil {

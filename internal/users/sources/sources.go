@@ -1,8 +1,8 @@
 // Package sources asks systems that already have users, such as an HTTP service, who may log in and what they may do.
 //
 // Sources are tables in foxmq.toml (table.go), and are asked in the order of the file. What all types share is in managed.go: limits, the
-// cache and counters. To add a type, implement Source in a file of its own and add it to types. Databases implement the smaller interface
-// of stored.go instead. Rules arrive in the forms of acl.go, with the placeholders of subject.go.
+// cache and counters. To add a type, implement Source in a file of its own and add it to the map `types`. Databases implement the smaller
+// interface of stored.go instead. acl.go reads the rules that sources return, and subject.go fills in their placeholders.
 //
 // # Concurrency
 //
@@ -70,8 +70,8 @@ type Login struct {
 	Cluster *replicated.Store
 }
 
-// verify checks the password against a user's hash. If the user has none, known is false, and h is another user's hash or nil. The error is
-// ErrWrong or users.ErrBusy.
+// verify checks the password against a user's hash. If the user has none, known is false, and h is nil or another user's hash, so that
+// timing does not reveal which users exist. The error is ErrWrong or users.ErrBusy.
 func (l *Login) verify(ctx context.Context, h *passwords.Hash, known bool) error {
 	err := l.Verify(ctx, l.Address, l.User, h, known, l.Password)
 	if errors.Is(err, users.ErrWrong) {
@@ -120,8 +120,8 @@ func (s *Sources) all() []*managed {
 func (s *Sources) Len() int { return len(s.all()) }
 
 // Authenticate asks the sources in their order until one knows the user. The cluster's users come first, unless the file lists them as a
-// source. The error is ErrUnknown if no source knows the user, or if local reports that users.toml has the name. If a source does not
-// answer, the later ones are not asked, since the user may belong to it.
+// source. The error is ErrUnknown if no source knows the user, or if the function `local` reports that users.toml has the name. If a source
+// does not answer, the later ones are not asked, since the user may belong to it.
 func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user string) bool) (*Grant, error) {
 	if l.User != "" && local(l.User) {
 		return nil, ErrUnknown

@@ -38,7 +38,7 @@ type stored struct {
 	warn      sync.Once // warns about weak hashes
 }
 
-// Ask implements Source. A certificate replaces the password.
+// Ask implements Source. A client with a certificate needs no password.
 func (s *stored) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	return s.ask(ctx, l, l.Certified)
 }

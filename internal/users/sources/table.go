@@ -20,7 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// types has each kind of source, by the value of the setting type.
+// types has each kind of source, by the value of the setting `type`.
 var types = map[string]kind{
 	ofCluster:    {newCluster, 0},
 	"http":       {newHTTP, remoteCache},
