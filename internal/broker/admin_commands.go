@@ -57,7 +57,7 @@ func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
 
 // EndSession disconnects a client if it is connected, and deletes its session.
 func (b *Broker) EndSession(ctx context.Context, clientID string) error {
-	absent := b.Disconnect(ctx, clientID) // after Disconnect, this node's state includes all earlier commands
+	absent := b.Disconnect(ctx, clientID) // once Disconnect returns, this node has applied all earlier commands
 	if absent != nil && !errors.Is(absent, ErrNotConnected) {
 		return absent
 	}
@@ -109,8 +109,9 @@ func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, er
 	return d.outcome, nil
 }
 
-// Order submits commands that come from no MQTT connection, and returns their outcomes when all have been applied. After an error,
-// those already submitted may still take effect. It works until the node stops, even after Run has returned.
+// Order submits commands that come from no MQTT connection, under the fair-scheduling key in the argument from, and returns their outcomes
+// when all have been applied. After an error, those already submitted may still take effect. It works until the node stops, even after Run
+// has returned.
 func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error) {
 	if len(commands) == 0 {
 		return nil, nil

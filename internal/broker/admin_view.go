@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// View gives operators read access to a client of this node. Views are made and used on the apply goroutine, in functions given to
-// State.Do. An iteration may be continued in a later call of State.Do.
+// View gives operators read access to a client of this node. Views are made and used on the goroutine that applies ordered commands, in
+// functions given to State.Do. An iteration may be continued in a later call of State.Do.
 type View struct{ c *client }
 
 // Views returns the connected clients, in no order.
@@ -104,7 +104,7 @@ func (v View) Messages(most int) (queued []replica.Delivery, inFlight []session.
 // SubscriptionCount returns how many subscriptions the method Subscriptions returns.
 func (v View) SubscriptionCount() int { return len(v.c.routes.subscriptions) }
 
-// Subscriptions returns the subscriptions that are not in the replicated state, in no order.
+// Subscriptions returns the client's local subscriptions (those that only this node keeps), in no order.
 func (v View) Subscriptions() iter.Seq[replica.Subscription] {
 	return func(yield func(replica.Subscription) bool) {
 		for filter, s := range v.c.routes.subscriptions {

@@ -45,8 +45,8 @@ func (b *Broker) Unban(ctx context.Context, target replica.BanTarget) error {
 // Bans returns the bans in force on this node, sorted by kind and value.
 func (b *Broker) Bans() []replica.BanEntry { return b.bans.List() }
 
-// banned puts a ban into force on this node. Banned clients are disconnected at the end of the batch, so that many
-// bans need only one pass over the clients.
+// banned puts a ban into force on this node. Banned clients are disconnected at the end of the current batch of applied commands, so that
+// many bans need only one pass over the clients.
 func (d *dispatcher) banned(e *replica.BanEntry) {
 	d.broker.bans.Put(e)
 	d.newBans = true
@@ -81,8 +81,8 @@ func (b *Broker) describeBan(e *replica.BanEntry) []zap.Field {
 	}
 }
 
-// closeBanned disconnects clients for which there is a new ban. DISCONNECT has no code for bans (MQTT 5, section
-// 2.4), so it is 0x98. Their wills are sent.
+// closeBanned disconnects clients for which there is a new ban. DISCONNECT has no code for bans (MQTT 5, section 2.4), so the code is 0x98
+// (administrative action). Their wills are sent.
 func (d *dispatcher) closeBanned() {
 	d.newBans = false
 	closed := 0
@@ -101,7 +101,7 @@ func (b *Broker) isBanned(c *client) bool {
 	if b.bans.Matches(c.id, c.user, c.address) {
 		return true
 	}
-	// The log shows an alias for a user name that may be secret, so an operator may have banned that alias.
+	// The log shows a pseudonym in place of a user name that may be secret, so an operator may have banned that pseudonym.
 	return c.handshake.userSecrecy != public && len(c.user) >= logging.ShortestToken && b.bans.Matches("", logging.Alias(c.user), c.address)
 }
 

@@ -16,8 +16,8 @@ import (
 
 // Authenticator checks passwords.
 type Authenticator interface {
-	// Authenticate checks the user's password and returns the login. From is the client's address, or zero if that is unknown. The call may
-	// block until ctx ends. ErrBusy means that the password was not checked; any other error means that it is wrong.
+	// Authenticate checks the user's password and returns the login. The argument from is the client's address, or zero if that is unknown.
+	// The call may block until ctx ends. ErrBusy means that the password was not checked; any other error means that it is wrong.
 	Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (Login, error)
 }
 
@@ -38,8 +38,8 @@ type anonymous struct{ allowed func() bool }
 func (a anonymous) Stands() bool { return a.allowed() }
 func (anonymous) Leave()         {}
 
-// loginTimeouts times Config.ConnectTimeout is how long a login may wait for its password check: two minutes by default. Refusing sooner
-// would not help, since the client would come back and cost another handshake.
+// loginTimeouts is a factor: a login may wait this many times Config.ConnectTimeout for its password check, two minutes by default.
+// Refusing sooner would not help, since the client would come back and cost another handshake.
 const loginTimeouts = 12
 
 // logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and its password is ignored. A client with a
@@ -139,7 +139,7 @@ type Grant struct {
 	User string // replaces Attempt.User; "" keeps it
 	// NameIsToken says that the user name was checked as a token, so that it must not be shown.
 	NameIsToken bool
-	// Rules are the client's permissions. Open allows whatever no rule matches; see users.NewRules. If neither is set,
+	// Rules are the client's permissions. If Open is set, it allows whatever no rule matches; see users.NewRules. If neither is set,
 	// Config.Permissions decides.
 	Rules []users.Rule
 	Open  bool
@@ -163,7 +163,7 @@ var connectRefusals = map[mqtt.ReasonCode]bool{
 	mqtt.ServerBusy: true, mqtt.Banned: true, mqtt.QuotaExceeded: true, mqtt.ConnectionRateExceeded: true,
 }
 
-// attempt describes a login for the hooks. Proven is the name in the client's certificate, or "".
+// attempt describes a login for the hooks. The argument proven is the name in the client's certificate, or "".
 func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 	return &Attempt{
 		ClientInfo: ClientInfo{ID: c.id, User: cmp.Or(proven, p.Username), Address: c.address, Version: byte(c.version)},

@@ -22,8 +22,8 @@ type noWatch struct{}
 func (noWatch) Offend(netip.Addr) bool { return false }
 func (noWatch) Banned(netip.Addr) bool { return false }
 
-// reportOffence tells Config.Watch about an offence, if the argument is true. If the client's address is blocked as a result, all
-// connections from it that have not logged in are closed.
+// reportOffence tells Config.Watch that the client has misbehaved (see isOffence), if offence is true. If the client's address is blocked
+// as a result, all connections from it that have not logged in are closed.
 func (c *client) reportOffence(offence bool) {
 	if !offence || !c.broker.config.Watch.Offend(c.address) {
 		return
@@ -52,8 +52,8 @@ func (c *client) isOffence(err error) bool {
 	return errors.Is(err, errNoConnect) || errors.As(err, &plain)
 }
 
-// benignError wraps an error that a correct client may cause, so that it does not count as an offence although its code is in
-// offences.
+// benignError wraps an error that a correct client may cause, so that it does not count as an offence although its reason code is in the
+// map offences.
 type benignError struct{ refusal *mqtt.Error }
 
 func (e benignError) Error() string { return e.refusal.Error() }

@@ -31,18 +31,18 @@ func (c *client) decide(q users.Question) users.Verdict {
 	return q.Decide(c.rights)
 }
 
-// mayPublish reports whether the client may publish a message. Empty says that the message has no payload.
+// mayPublish reports whether the client may publish a message. The argument empty says that the message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
 	plain := isReserved(name) && !c.broker.hasQueues()
 	return c.decide(users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
 
-// mayJoin reports whether the client may subscribe to $queue/name/filter.
+// mayJoin reports whether the client may subscribe to $queue/name/filter. The argument exists is false if that would create the work queue.
 func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
 	return c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, NewQueue: !exists}).May
 }
 
-// mayGet reports whether the client may be sent a message. Queue is the work queue that the message comes from, or "".
+// mayGet reports whether the client may be sent a message. The argument queue names the message's work queue, or "".
 func (c *client) mayGet(m *replica.Message, queue string) bool {
 	if queue == "" {
 		return m.Direct || c.mayReceive(m.Topic, m.Properties)
@@ -113,7 +113,7 @@ func (c *client) leaveGroups() {
 	c.unsubscribe(denied)
 }
 
-// recheck removes the request's shared subscriptions if the client has lost its permission while the request was being ordered.
+// recheck removes the shared subscriptions of a SUBSCRIBE if the client has lost its permission while the request was being ordered.
 func (q *request) recheck() {
 	c := q.client
 	if q.isUnsubscribe || !c.checkDeliveries.Load() {
@@ -131,7 +131,7 @@ func (c *client) mayShare(filter string) bool {
 	return c.maySubscribe(filter, 0) || c.maySubscribe(filter, 1) || c.maySubscribe(filter, 2)
 }
 
-// unsubscribe removes replicated subscriptions.
+// unsubscribe removes subscriptions that the cluster's state machine keeps for the client.
 func (c *client) unsubscribe(filters []string) {
 	if len(filters) == 0 {
 		return
@@ -151,8 +151,8 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 	return false
 }
 
-// mayReceiveOriginal checks messages on the dead-letter topics of bridges. A client gets a dead letter only if it may read the message's
-// original topic. No client gets a dead letter that is being sent back to its bridge.
+// mayReceiveOriginal checks dead letters: messages that a bridge failed to pass on, and published on a special topic. A client gets a dead
+// letter only if it may read the message's original topic. No client gets a dead letter that is being sent back to its bridge.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)

@@ -42,12 +42,12 @@ type Broker struct {
 	arrivals   *netio.Arrivals
 	calls      *hookcall.Watcher
 
-	usersChanged pace.Signal // raised when followUsers has work
+	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 
 	observers atomic.Int64 // goroutines that pass events to the observing hooks, except stuck ones
 	dispatcher
 
-	clients sync.WaitGroup // the reader goroutines
+	clients sync.WaitGroup // the goroutines that read from the clients' connections
 	conns   connTable
 }
 
@@ -73,8 +73,8 @@ func New(config Config) (*Broker, error) {
 	return b, nil
 }
 
-// SetLimits changes the Max… fields of the Config, except MaxQueuedBytesTotal. Connected clients keep the limits that CONNACK has
-// told them, and the limits of their queues.
+// SetLimits changes the Max… fields of the Config, except MaxQueuedBytesTotal. Connected clients keep the limits that were announced in
+// their CONNACK, and the limits of their queues.
 func (b *Broker) SetLimits(change func(*Config)) {
 	limits := b.config
 	change(&limits)
@@ -86,7 +86,7 @@ func (b *Broker) SetLimits(change func(*Config)) {
 // until then. If a listener fails, Run stops in the same way and returns the error.
 func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	if b.config.Hooks.Publish != nil || b.config.Hooks.Subscribe != nil {
-		watching, stop := context.WithCancel(context.Background()) // outlives ctx: readers call hooks until they end
+		watching, stop := context.WithCancel(context.Background()) // outlives ctx: clients' goroutines may call hooks until they exit
 		var watcher sync.WaitGroup
 		watcher.Go(func() { b.calls.Watch(watching) })
 		defer watcher.Wait()

@@ -97,7 +97,7 @@ const (
 	maxEvictionTries = 64
 )
 
-// markEvictable allows the connection to be evicted from the given time on the broker's clock.
+// markEvictable allows the connection to be evicted from the given time on, which is a value of Broker.elapsed.
 func (t *connTable) markEvictable(c *client, from int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -37,10 +37,10 @@ type client struct {
 	number        uint64          // identifies the connection in commands
 	ctx           context.Context // ends when the connection begins to close
 	cancel        context.CancelFunc
-	since         int64   // when the connection was accepted, on the broker's clock
+	since         int64   // when the connection was accepted, as a value of Broker.elapsed
 	initialLimits *Config // the limits when the connection was accepted; CONNACK announces some of them
 
-	served     bool // the client was admitted; owned by the reader
+	served     bool // CONNECT was accepted; only the goroutine that reads the connection (the reader) uses it
 	persistent bool // the session is persistent; constant once admitted
 
 	// Taken from CONNECT. The reader sets these before any other goroutine knows the client; then they are constant.
@@ -67,7 +67,7 @@ type client struct {
 	info     *ClientInfo // passed to hooks; nil if there are none
 	observer *observer   // nil if no hook observes the client
 
-	announced       atomic.Bool // the CONNECT has been submitted, or will be
+	announced       atomic.Bool // the CONNECT has been submitted to the cluster for ordering, or will be
 	endedInStream   atomic.Bool // the state machine has ended the connection
 	gapless         atomic.Bool // the client reads the history: a full queue disconnects it, even at QoS 0
 	isWorker        atomic.Bool // the client has received jobs from a work queue
@@ -77,7 +77,7 @@ type client struct {
 	dropped        atomic.Uint64 // messages that were dropped because the client's queue was full
 
 	helpers sync.WaitGroup // the client's goroutines other than the reader
-	ended   chan struct{}  // closed when the End command has been submitted, or is not needed
+	ended   chan struct{}  // closed when the command that reports the connection's end is submitted, or is not needed
 
 	outbox    outbox
 	handshake handshake
@@ -152,11 +152,11 @@ func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: &
 
 // input is state that only a client's reader goroutine uses.
 type input struct {
-	postponed  bool           // the backlog may not be empty
-	acked      bool           // acknowledgements have made room in the send window, and the writer was not woken yet
+	postponed  bool           // commands may still wait in the client's backlog for room in the stream
+	acked      bool           // acknowledgements allow more messages in flight, and the writer goroutine was not woken yet
 	replied    bool           // answers are queued, and the writer was not woken yet
 	submitted  bool           // a command other than CONNECT has been submitted
-	packet     int32          // bytes of PoolIncomingBytes that are charged for the current packet
+	packet     int32          // bytes of the current packet that count against the user's memory limit (PoolIncomingBytes)
 	call       *hookcall.Call // reused for hook calls; nil before the first call
 	lastExpiry *uint32        // the session expiry interval in DISCONNECT; nil if it had none
 }

@@ -67,9 +67,9 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	return true
 }
 
-// end closes the connection and returns when no other goroutine uses the client. It submits the End command before anything that
-// may take time, so that a client which reconnects at once is not taken over and its will is not sent [MQTT-3.14.4-3]. The socket
-// is closed on another goroutine, because submitting blocks while the stream is full.
+// end closes the connection and returns when no other goroutine uses the client. It submits the End command, which tells the cluster that
+// the connection has ended, before anything that may take time, so that a client which reconnects at once is not taken over and its will is
+// not sent [MQTT-3.14.4-3]. The socket is closed on another goroutine, because submitting blocks while the stream is full.
 func (c *client) end(err error) {
 	c.close(c.reason(err))
 	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
@@ -85,7 +85,7 @@ func (c *client) end(err error) {
 // sendsWill reports whether the will is published after this error. It is not after a normal DISCONNECT or a refused CONNECT.
 func sendsWill(err error) bool { return !errors.Is(err, errDisconnect) && !errors.Is(err, errRefused) }
 
-// hangUp closes the socket when the last packets have been sent. SentDisconnect says that the client has sent DISCONNECT.
+// hangUp closes the socket when the last packets have been sent. If the client has sent DISCONNECT, sentDisconnect is true.
 func (c *client) hangUp(sentDisconnect bool) {
 	c.outbox.awaitWriter()
 	if sentDisconnect {

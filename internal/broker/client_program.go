@@ -72,8 +72,8 @@ func (p *program) track(c *client) *trackedPublish {
 	return f
 }
 
-// setResult records the result of a publish, unless it already has one. It reports whether this is the oldest publish, so that the
-// result can be reported now.
+// setResult records the result of a publish, unless it already has one. It reports whether f is the oldest publish whose result the program
+// still awaits, so that the result can be reported now.
 func (p *program) setResult(f *trackedPublish, to publishResult) (now bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,7 +141,8 @@ func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
 // orderTime converts a consensus time. The result is the same on all nodes, whatever their clocks show.
 func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 
-// notOrdered tells traces and the program that a publish was refused, or repeats an earlier one. Only the reader calls it.
+// notOrdered tells the message tracer and the embedding program that a publish was refused, or repeats an earlier one. Only the reader
+// calls it.
 func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 	traceRefused(token, code)
 	if _, p := trackedBy(token); p != nil {

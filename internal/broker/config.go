@@ -39,7 +39,7 @@ type State interface {
 	// Stalled reports that nothing can be ordered because too few nodes are connected, and that this node has applied
 	// all that was ordered. A node that has just started and does not know that yet is not stalled.
 	Stalled() bool
-	// Idle reports whether this node has applied all transactions that it knows of, and shares its host with no other member.
+	// Idle reports whether this node has applied all transactions that it knows of, and no other member runs on the same machine.
 	Idle() bool
 }
 
@@ -53,7 +53,7 @@ type Config struct {
 	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
 	// Permissions decides what a user may do; nil allows everything.
 	Permissions Authorizer
-	// Watch blocks addresses after too many offences; nil blocks none.
+	// Watch blocks addresses after too many offences, such as invalid packets or wrong passwords; nil blocks none.
 	Watch Watch
 	// Hooks may decide about clients, messages and subscriptions, and observe them.
 	Hooks Hooks
@@ -73,12 +73,12 @@ type Config struct {
 	Tracer *trace.Tracer
 	Alone  func() bool // reports whether this is the only node; nil means no
 	Log    *zap.Logger // nil logs nothing
-	// Entries is called on the apply goroutine with every key-value entry of the state at the start, and then with each change. It
-	// must not block. If it returns true, the broker calls Broker.UsersChanged after the batch. It may be nil.
+	// Entries is called on the apply goroutine with every key-value entry of the state at the start, and then with each change. It must not
+	// block. If it returns true, the broker calls Broker.UsersChanged after the current batch of applied commands. It may be nil.
 	Entries func(*replica.KeyValue) (usersChanged bool)
 	// NamesUsers reports whether the state machine's level allows user names in the stream; nil means no.
 	NamesUsers func() bool
-	// Receipts answers requests for receipts; nil refuses them.
+	// Receipts answers requests for receipts, which prove that a message was ordered; nil refuses them.
 	Receipts *receipt.Issuer
 	// Level returns the level of the state machine; nil means level 1.
 	Level func() uint64
@@ -90,7 +90,8 @@ type Config struct {
 	// IgnoreNames reports whether all clients connect as anonymous ones, whatever user they name, because there are
 	// no users; nil means no.
 	IgnoreNames func() bool
-	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), from level.Shares on.
+	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), once the state machine's level is level.Shares or
+	// higher.
 	BindClientIDs bool
 	// Silent reports whether refused connections are closed without a CONNACK; nil means no.
 	Silent func() bool
@@ -107,8 +108,8 @@ type Config struct {
 	// WriteTimeout disconnects a client when the network accepts no data for this duration. Default 30 s.
 	WriteTimeout time.Duration
 
-	// StallDispatchLocal applies while the node has no quorum. Messages are then delivered at once to this node's local sessions, at QoS 0,
-	// and not again when they are ordered.
+	// StallDispatchLocal applies while the node has no quorum. Messages are then delivered at once to this node's local (not persistent)
+	// sessions, at QoS 0, and not again when they are ordered.
 	StallDispatchLocal bool
 
 	// SysInterval is the time between updates of the $SYS topics; 0 turns them off. The command line's default is 10 s. System, if not nil,
@@ -145,8 +146,8 @@ type Config struct {
 	// Filters never have more than topic.MaxLevels. The defaults, 65,535 and 65,536, allow every valid topic.
 	MaxTopicLength int
 	MaxTopicLevels int
-	// MaxSubscriptions limits the subscriptions of one local session (reason code 0x97). The state machine limits those of persistent
-	// sessions, and shared ones. Default 10,000.
+	// MaxSubscriptions limits the subscriptions of one local (not persistent) session (reason code 0x97). The state machine limits those of
+	// persistent sessions, and shared ones. Default 10,000.
 	MaxSubscriptions int
 	// MaxSubscriptionBytes limits the memory for all local sessions' subscriptions (reason code 0x97). Default 2,000 MiB.
 	MaxSubscriptionBytes int

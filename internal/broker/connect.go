@@ -21,20 +21,20 @@ const quorumPoll = 250 * time.Millisecond
 // errRefused means that CONNECT was refused and answered.
 var errRefused = errors.New("connect refused")
 
-// handshake handles CONNECT. Its fields belong to the reader until the CONNECT is submitted, and then to the apply
-// goroutine until the client is admitted.
+// handshake handles CONNECT. Its fields belong to the reader until the CONNECT is submitted, and then to the goroutine that applies ordered
+// commands, until the client is admitted.
 type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	connectKey  fair.Key         // an older connection's streamKey, or else this one's; keeps CONNECT behind older commands
+	connectKey  fair.Key         // the streamKey of the client's older connection, if any, so CONNECT follows its commands
 	clean       bool             // CONNECT has Clean Start
 	nameIsToken bool             // copied from Grant.NameIsToken
 	userSecrecy secrecy          // whether the user name must be hidden; constant after handshake.check
 	idSecrecy   secrecy          // whether the client id must be hidden; constant after handshake.check
 	granted     UserLimits       // the limits that a login hook has set
 	will        *replica.Message // nil once orderConnect has put it into the Connect command
-	connack     *mqtt.Connack    // the answer on success; nil once admitted
+	connack     *mqtt.Connack    // the CONNACK to send on success; nil once the client is admitted
 	reference   string           // the Server Reference for a redirected client
 }
 
@@ -275,8 +275,8 @@ func (h *handshake) isBridge(p *mqtt.Connect) bool {
 	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(h.client.id)
 }
 
-// forBridge sets subscription options that MQTT 3 lacks: a bridge must not get its own messages back, or they would
-// loop, and it must see which messages are retained.
+// forBridge sets No Local and Retain As Published, which MQTT 3 lacks, for a client that is another broker: a bridge must not get its own
+// messages back, or they would loop, and it must see which messages are retained.
 func forBridge(subscriptions []mqtt.Subscription) {
 	for i := range subscriptions {
 		s := &subscriptions[i]

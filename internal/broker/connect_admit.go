@@ -57,8 +57,8 @@ func willMessage(w *mqtt.Will) *replica.Message {
 	}
 }
 
-// awaitAdmission waits until the CONNECT is applied, for the connect time-out at most. Without a quorum, clients with
-// local sessions connect at once (docs/semantics.md, "Losing the quorum").
+// awaitAdmission waits until the CONNECT is applied, for the connect time-out at most. Without a quorum, clients with local (not
+// persistent) sessions connect at once (docs/semantics.md, "Losing the quorum").
 func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	c := h.client
 	timeout := time.NewTimer(c.broker.config.ConnectTimeout)
@@ -100,7 +100,8 @@ func (h *handshake) startClean(cmd *replica.Connect) bool {
 	return true
 }
 
-// admit queues CONNACK and marks the client as connected, on the apply goroutine. Stored is nil for a local session.
+// admit queues CONNACK and marks the client as connected, on the apply goroutine. The argument stored is the client's persistent session,
+// or nil if it has none.
 func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing]) bool {
 	c := o.client
 	o.mu.Lock()

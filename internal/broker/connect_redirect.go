@@ -27,7 +27,7 @@ func (h *handshake) redirect() error {
 	return &mqtt.Error{Code: mqtt.UseAnotherServer}
 }
 
-// Shed disconnects the clients that redirect picks, up to the given number, and returns how many clients stay. It ignores the
+// Shed disconnects the clients that the function redirect picks, up to the given number, and returns how many clients stay. It ignores the
 // clients of an embedding program.
 func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 	for _, c := range b.conns.all() {

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// dispatcher passes results of the stream to clients. Only the apply goroutine uses it.
+// dispatcher passes results of the stream to clients. Only the apply goroutine, which applies the ordered commands, uses it.
 type dispatcher struct {
 	broker *Broker
 	trie   topic.Trie[*client, subscription]
@@ -20,14 +20,14 @@ type dispatcher struct {
 	progress progressClients
 	clock    streamClock
 
-	now      int64                       // when the batch arrived, on the broker's clock
+	now      int64                       // when the current batch of results arrived, as a value of Broker.elapsed
 	serial   uint64                      // counts the messages that were matched; identifies the current one
 	hits     []*client                   // the clients that get the current message
 	from     string                      // the client id of the current message's publisher
 	newBans  bool                        // the batch has added a ban
 	newUsers bool                        // the batch has changed users, so Broker.UsersChanged must be called
-	replay   bool                        // the current Send effects carry retained or past messages that the client has asked for
-	lazy     *replay                     // if set, retained messages at QoS 0 are skipped now, and this replay fetches them later
+	replay   bool                        // the deliveries being handled are retained or past messages that the client has asked for
+	lazy     *replay                     // if set, retained messages at QoS 0 are skipped now, and fetched later through this placeholder
 	skipped  bool                        // a retained message was skipped because lazy is set
 	work     int                         // messages queued and subscriptions found since the writers were woken
 	onMatch  func(*client, subscription) // the method match, bound once to avoid allocations
@@ -38,7 +38,7 @@ type dispatcher struct {
 	localOnly   bool   // the current message is being delivered early
 	earlySerial uint64 // the current message's number among the early ones; 0 if it was not delivered early
 
-	tracked *trackedPublish   // the publish whose effects are being handled, if it is tracked
+	tracked *trackedPublish   // the current publish, if it is traced, delivered early, or from a program
 	traced  trace.Publication // the message being delivered, while a trace is on
 }
 
@@ -47,7 +47,7 @@ type routes struct {
 	name          replica.Conn            // the connection's name in the state machine; zero until the CONNECT is applied
 	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
-	reading       replica.Reading         // local subscriptions that still read the history; the map above lacks them
+	reading       replica.Reading         // local subscriptions that still read the history; they are not in subscriptions
 	readsHistory  bool                    // a historyReader is running
 	hit           hit
 	woken         bool // the client is in dispatcher.woken
@@ -213,7 +213,7 @@ func (d *dispatcher) deliver(m *replica.Message, from string, at position, now i
 	d.deliverToHits(m, at, now)
 }
 
-// matchLocal collects in d.hits the clients whose local subscriptions match the topic. From is the publisher's client id.
+// matchLocal collects in d.hits the clients whose local subscriptions match the topic. The argument from is the publisher's client id.
 func (d *dispatcher) matchLocal(topic, from string) {
 	d.serial++
 	d.hits = d.hits[:0]
@@ -301,7 +301,7 @@ func (d *dispatcher) wakeAll() {
 // stands still while the cluster is idle (docs/semantics.md, "Time").
 type streamClock struct{ time, elapsed int64 }
 
-// expires returns when a message expires on the broker's clock, or 0 for never. Ordered is the message's consensus time.
+// expires returns when a message expires on the broker's clock, or 0 for never. The argument ordered is the message's consensus time.
 func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 	if !m.HasExpiry {
 		return 0

@@ -44,8 +44,8 @@ func positionOfDelivery(d *replica.Delivery) position {
 	return position{d.Position.Index, d.Time + d.Position.Gaps, d.Position.Number}
 }
 
-// positionOfPublish returns the position of a Publish that was applied. It skips the effects of wills that were due at the same
-// index.
+// positionOfPublish returns the position of a Publish that was applied. It ignores wills that became due and were published at the same
+// index of the stream.
 func positionOfPublish(r *replica.Result) position {
 	if i := ownEffect(r); i < len(r.Effects) {
 		return positionOf(r, &r.Effects[i])
@@ -102,8 +102,8 @@ func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	return nil
 }
 
-// wantsOwnPositions reports whether a client asks for the positions of its own messages. A publisher that may not subscribe needs
-// them for receipts.
+// wantsOwnPositions reports whether a client asks for the positions of its own messages. A publisher that may not subscribe needs them to
+// request receipts (proofs that its messages were ordered).
 func wantsOwnPositions(p *mqtt.Connect) bool {
 	return !p.NoProblemInfo && bytes.Contains(p.UserProperties, orderWanted) // [MQTT-3.1.2-29]
 }

@@ -75,8 +75,8 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 	}
 }
 
-// applied handles the result of one chunk of the request's filters, and sends SUBACK or UNSUBACK after the last chunk. The effects that
-// follow the Subscribed effect are the retained messages for the chunk's subscriptions.
+// applied handles the result of one chunk of a SUBSCRIBE's or UNSUBSCRIBE's filters (each chunk is one command), and sends SUBACK or
+// UNSUBACK after the last chunk. The effects that follow the Subscribed effect are the retained messages for the chunk's subscriptions.
 func (q *request) applied(d *dispatcher, r *replica.Result) {
 	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
 	if decided < 0 {
@@ -123,7 +123,7 @@ func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
 	close(g.ordered)
 }
 
-// applied passes the result to the waiting caller. The command's own effect is the last one.
+// applied passes the result to the waiting caller. Of the result's effects, the last is the one that the command itself has caused.
 func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	if o.outcome = r.Outcome; r.Outcome == replica.Applied {

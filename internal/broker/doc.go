@@ -29,9 +29,9 @@
 //
 // # Concurrency
 //
-// Each client has a reader goroutine, which exists as long as the connection. A writer goroutine runs while there is something to
-// send, and another goroutine submits its backlog while the stream is full. Readers handle packets in turns (package netio), and
-// never block in their turn except on a mutex. Hooks that only observe run on one more goroutine per client.
+// Each client has a reader goroutine, which exists as long as the connection. A writer goroutine runs while there is something to send, and
+// another goroutine submits the commands that had to wait because the stream was full. Only a few readers may handle packets at a time
+// (package netio); while it is their turn, they block on nothing but a mutex. Hooks that only observe run on one more goroutine per client.
 //
 // Applied and the functions given to State.Do run on the node's apply goroutine, which owns the subscriptions and the table of
 // client ids. It holds a client's mutex only briefly and never waits for a socket. No mutex is held during I/O or a call of the

@@ -11,10 +11,10 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A persistent session starts to switch to live messages when it is within nearIndexes of the end of the stream.
+// A persistent session starts to switch to live messages when it is at most nearIndexes stream indexes behind the newest message.
 const nearIndexes = 4096
 
-// queue delivers the next messages to a local session.
+// queue delivers the next messages from the history to a local (not persistent) session.
 func (h *historyReader) queue() {
 	messages, to := h.nextMessages()
 	entries := h.entries(messages)
@@ -95,8 +95,8 @@ func (h *historyReader) switchToLive() {
 	h.reading, c.routes.reading = nil, nil
 }
 
-// recall submits the next messages of a persistent session in a Recall command, and waits until they are queued. If there are
-// none, it only advances the session's stored position now and then.
+// recall submits the next messages of a persistent session in a Recall command, which has the state machine queue messages from the history
+// for the session, and waits until they are queued. If there are none, it only advances the session's stored position now and then.
 func (h *historyReader) recall() error {
 	c := h.client
 	messages, to := h.nextMessages()

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A subscriber to a quiet topic cannot tell from its messages how far it has read. If it asks, it gets progress messages. Their
-// payload is a value for fromProperty with which it can resume (docs/history.md).
+// A subscriber to a quiet topic cannot tell from its messages how far it has read. If it asks, it gets progress messages. Their payload is
+// a position, from which it can resume by sending it as the user property foxmq-from in SUBSCRIBE (docs/history.md).
 const (
 	progressTopic = "$SYS/progress"
 	// progressEvery is how often progress messages are sent while the stream grows. They are sent sooner if the history is about to drop
@@ -104,7 +104,8 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 }
 
 // nextPosition returns the position from which the client could resume: all its earlier messages have been queued. It is unknown until each
-// subscription has reached its start, since resuming before that would deliver messages that the client has not asked for.
+// subscription has reached the position at which the client asked it to start, since resuming before that would deliver messages that the
+// client has not asked for.
 func (c *client) nextPosition(m *replica.Machine) (at history.MessageID, known bool) {
 	reading := c.routes.reading
 	if c.persistent {

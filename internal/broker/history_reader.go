@@ -48,10 +48,10 @@ type historyReader struct {
 	batchLimit int             // the most bytes that are delivered at once
 	failed     error           // the error that stopped reading; it is reported after batch is delivered
 	lag        throttle.Lag
-	held       int // bytes taken from PoolHistoryBytes
+	held       int // bytes charged to the node's memory limit for history readers (PoolHistoryBytes)
 	wants      int // bytes of PoolHistoryBytes to wait for, after a batch was dropped for lack of room
 
-	recalled time.Time     // when the last Recall was submitted
+	recalled time.Time     // when the last Recall, the command that queues old messages for a persistent session, was submitted
 	ordered  chan int      // capacity 1: receives the number of messages that an applied Recall has sent
 	pause    time.Duration // the pause after a Recall that did not send all its messages
 }
@@ -95,8 +95,8 @@ func (h *historyReader) run() {
 }
 
 // hold sets how many bytes the reader takes from PoolHistoryBytes, and reports whether its user's share allows that. A small batch is not
-// counted, so it never waits; PoolReaders limits the number of such batches. A batch that is larger than a user's largest possible share
-// counts only as much as that share.
+// counted, so it never waits; there is one for each history reader, and PoolReaders limits the readers. A batch that is larger than a
+// user's largest possible share counts only as much as that share.
 func (h *historyReader) hold(bytes int) bool {
 	c := h.client
 	if bytes <= largeMessage {
@@ -252,7 +252,7 @@ func (h *historyReader) scan() {
 			case !item.Erased:
 				p.Message = history.Message(item)
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
-			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // earlier settings kept the message out of the history
+			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // no operator erased it: earlier settings left it out
 				h.failed = &history.GapError{From: index, Next: index + 1}
 			}
 		}
@@ -294,7 +294,7 @@ func (h *historyReader) disconnect(err error) {
 	}
 }
 
-// throttledScan scans the history as soon as the throttle allows it.
+// throttledScan scans the history as soon as the limit on history readers' processor time allows it.
 func (h *historyReader) throttledScan() {
 	c := h.client
 	c.userQuota.Scanning.Lock()

@@ -117,8 +117,8 @@ func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure er
 	return failure
 }
 
-// checkHistoryStart returns an error if the client cannot begin to read at from, as far as that is known within startCheckTimeout.
-// Seen is the timeProperty that came with the position, or "".
+// checkHistoryStart returns an error if the client cannot begin to read at the position in the argument from, as far as that is known
+// within startCheckTimeout. The argument seen is the user property foxmq-time that the client sent with the position, or "".
 func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	store := c.broker.config.History
 	switch {

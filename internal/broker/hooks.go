@@ -35,8 +35,9 @@ type Hooks struct {
 	// called at UNSUBSCRIBE to translate the filter, so for one client it must always rewrite a filter in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *mqtt.Subscription) error
 
-	// The next three hooks only observe. For each client they are called one after the other, some time after the event. The argument why
-	// is nil after a DISCONNECT from the client, and an *mqtt.Error with the reason code if the broker closed the connection.
+	// The next three hooks only observe. For each client they are called one after the other, some time after the event. The last argument
+	// of Disconnected, why, is nil after a DISCONNECT from the client, and an *mqtt.Error with the reason code if the broker closed the
+	// connection.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m Delivered)
@@ -179,8 +180,8 @@ func (c *client) callSubscribeHook(s *mqtt.Subscription) error {
 	return nil
 }
 
-// refusalOf returns the reason code for a hook's error: the error's own code if it is in answers, and otherwise 0x83. If the hook itself
-// has failed (errHook), it returns that error, which must end the connection.
+// refusalOf returns the reason code for a hook's error: the error's own code if the list answers has it, and otherwise 0x83. If the hook
+// itself has failed (errHook), it returns that error, which must end the connection.
 func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	if errors.Is(err, errHook) {
 		return 0, err
@@ -202,7 +203,8 @@ var (
 // errHook ends the connection of a client whose hook failed.
 var errHook = hookcall.ErrFailed
 
-// callHook calls a hook in the reader's turn; see hookcall.Call.Run.
+// callHook calls a hook on the client's reader goroutine, which keeps its turn to handle packets unless the hook is slow; see
+// hookcall.Call.Run.
 func (c *client) callHook(f func(context.Context) error) error {
 	if c.input.call == nil {
 		c.input.call = c.newCall(c.broker.config.Hooks.Timeout)
@@ -228,7 +230,7 @@ func (c *client) HookStuck() {
 	c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook did not return in time; client disconnected")
 }
 
-// EndWithoutReader ends the connection of a client whose reader was abandoned.
+// EndWithoutReader ends the connection of a client whose reader goroutine is stuck in a hook, or has exited in one.
 func (c *client) EndWithoutReader() {
 	if c.served {
 		c.cleanUp(errHook)

@@ -18,16 +18,16 @@ const maxPendingEvents = 1024
 // event calls a hook that only observes.
 type event func(ctx context.Context, h *Hooks, c *ClientInfo)
 
-// observer calls the hooks that only observe a client, on a goroutine that runs while there are events. Only the
-// writer of the same client ever waits for it. A nil observer does nothing.
+// observer calls the hooks that only observe a client, on a goroutine that runs while there are events. Only the goroutine that writes to
+// the same client ever waits for the observer. A nil observer does nothing.
 //
 // Concurrency: safe for use by many goroutines.
 type observer struct {
 	hooks   *Hooks
 	client  *ClientInfo
-	running *atomic.Int64   // counts running observers that are not stuck
+	running *atomic.Int64   // counts the goroutines of all clients' observers, except those stuck in a hook
 	failed  func(cause any) // disconnects the client
-	room    pace.Signal     // raised when pending events were taken
+	room    pace.Signal     // wakes the client's writer when there is room for more events
 
 	mu      sync.Mutex
 	waiting []event // guarded by mu
@@ -41,7 +41,8 @@ func (c *client) newObserver() *observer {
 	}
 }
 
-// hookFailed disconnects a client after an observing hook has panicked. Cause is nil if the hook did not return in time.
+// hookFailed disconnects a client after an observing hook has panicked. The argument cause is the panic's value, or nil if the hook did not
+// return in time.
 func (c *client) hookFailed(cause any) {
 	if cause == nil {
 		c.HookStuck()

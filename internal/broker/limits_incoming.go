@@ -8,7 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// This file charges users for PoolIncomingBytes: the memory for long packets that are being received, and for commands in backlogs.
+// This file charges users for PoolIncomingBytes: the memory for long packets that are being received, and for commands that wait in a
+// client's backlog because the stream is full.
 
 // incomingWait is how long a packet waits for room. It is limited because a waiting reader does not notice that its client has
 // gone.
@@ -50,7 +51,7 @@ func (c *client) awaitIncoming(bytes int) error {
 	return errNoRoomToReceive
 }
 
-// ReleasePacket returns to the pool what CountPacket has taken, except for keep bytes.
+// ReleasePacket returns to the pool what CountPacket has taken, except for the number of bytes in the argument keep.
 func (c *client) ReleasePacket(keep int32) {
 	if c.input.packet > keep {
 		c.account().Charge(PoolIncomingBytes, int(keep-c.input.packet))

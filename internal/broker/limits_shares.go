@@ -34,7 +34,7 @@ const (
 const (
 	// maxHistoryReaders is the size of PoolReaders. One user's share of it is 1,024 clients; the rest is reserved for other users.
 	maxHistoryReaders = 1170
-	// maxReceipts is how many receipts are issued at a time.
+	// maxReceipts is how many receipts (proofs that a message was ordered) are issued at a time.
 	maxReceipts = 32
 )
 

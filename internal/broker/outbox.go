@@ -18,14 +18,14 @@ type outbox struct {
 	client *client
 
 	mu         sync.Mutex
-	change     sync.Cond                  // uses mu; signals any change that the reader or a helper may wait for
+	change     sync.Cond                  // uses mu; signals any change that the client's other goroutines may wait for
 	phase      phase                      // guarded by mu
 	closedFor  mqtt.ReasonCode            // the reason code with which the broker closed the connection, if any; guarded by mu
 	slow       bool                       // the connection is closed because the client does not read; guarded by mu
 	writing    bool                       // a writer goroutine runs; guarded by mu
 	delayed    bool                       // a report of acknowledgements is scheduled; guarded by mu
 	session    *session.Session[outgoing] // guarded by mu; set before phase becomes connected
-	unsent     uint64                     // the first delivery number that was never sent; guarded by mu, set when closing
+	unsent     uint64                     // the state machine's number of the first unsent message; guarded by mu, set when closing
 	control    []byte                     // packets other than PUBLISH that wait to be sent; guarded by mu
 	leaving    int                        // bytes that the writer has taken from the queue; guarded by mu
 	lastReport int64                      // when acknowledgements were last reported to the stream; guarded by mu
@@ -72,7 +72,8 @@ func (o *outbox) reason() mqtt.ReasonCode {
 	return o.closedFor
 }
 
-// awaitChange ends the reader's turn and waits until the outbox changes. Only the reader calls it, with mu held.
+// awaitChange lets other clients' readers take their turn to handle packets, and waits until the outbox changes. Only the reader calls it,
+// with mu held.
 func (o *outbox) awaitChange() {
 	o.wakeWriter()
 	o.client.source.Turn.End()
@@ -91,7 +92,8 @@ func (o *outbox) sendOrClose(p mqtt.Packet, now bool) {
 	}
 }
 
-// queueControl queues a packet and, if now is set, wakes the writer. It reports whether the client accepts packets of this size.
+// queueControl queues a packet and, if the argument now is true, wakes the writer. It reports whether the client accepts packets of this
+// size.
 func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -123,8 +125,8 @@ func (o *outbox) awaitControl() error {
 	return nil
 }
 
-// awaitEmpty waits until the writer has taken everything from the queue, and reports whether that happened within the given time.
-// If written is set, the writer must also have finished writing.
+// awaitEmpty waits until the writer has taken everything from the queue, and reports whether that happened within the given time. If the
+// argument written is true, the writer must also have finished writing.
 func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

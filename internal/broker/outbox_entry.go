@@ -11,7 +11,7 @@ import (
 // outgoing is a message in a client's queue. All queues share the message itself.
 type outgoing struct {
 	message *replica.Message
-	body    *sharedBody  // if nil, the message's bytes count for this client alone
+	body    *sharedBody  // counts the message's bytes once for all queues; if nil, they count for this client alone
 	extras  *entryExtras // nil for most entries
 	applied int64        // when the message was applied, on the broker's clock; 0 if that was before the client connected or subscribed
 }
@@ -90,8 +90,8 @@ func (o *outgoing) size() int {
 
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
-// accepts reports whether the client may get the message and accepts packets of its size, and records a loss if not. A message
-// that is too large is skipped as if it had been sent [MQTT-3.1.2-25]. Index is its stream index for traces, or 0.
+// accepts reports whether the client may get the message and accepts packets of its size, and records a loss if not. A message that is too
+// large is skipped as if it had been sent [MQTT-3.1.2-25]. The argument index is the message's index in the stream, for traces, or 0.
 func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	why, withheld := o.withholds(e, index, "")
 	// A subscription may match topics that the client may not read. A message on such a topic counts as lost only if the state machine had
@@ -102,8 +102,8 @@ func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	return !withheld
 }
 
-// withholds reports whether the message must not be sent to the client, and why. It records no loss. Queue is the work queue that
-// the message comes from, or "".
+// withholds reports whether the message must not be sent to the client, and why. It records no loss. The argument queue is the work queue
+// that the message comes from, or "".
 func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue string) (why loss.Reason, withheld bool) {
 	c := o.client
 	if c.broker.config.Tracer.On() {

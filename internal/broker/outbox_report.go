@@ -21,8 +21,8 @@ type ackReport struct {
 	report session.Report
 }
 
-// reportDue submits a report of the client's acknowledgements, or schedules one for reportDelay after the last report. It submits
-// at once if something waits for the report, or if so many messages are done that the session's queue in the state machine might
+// reportDue submits a report of the client's acknowledgements, or schedules one for reportDelay after the last report. It submits at once
+// if something waits for the report, or if so many acknowledgements are unreported that the session's queue in the state machine might
 // overflow. The caller holds mu.
 func (o *outbox) reportDue() {
 	done, urgent := o.session.Unreported()
@@ -51,8 +51,9 @@ func (o *outbox) reportAfter(wait time.Duration) {
 	}
 }
 
-// report submits an Ack command with the numbered deliveries that the client has acknowledged, if any. The caller holds mu and must not
-// block, so the command goes through the backlog, which also keeps it ahead of the connection's End command.
+// report submits an Ack command with the numbers that the state machine gave to the messages that the client has acknowledged, if any. The
+// caller holds mu and must not block, so the command goes through the client's backlog (commands that another goroutine submits in order),
+// which also keeps it ahead of the connection's End command.
 func (o *outbox) report() {
 	c := o.client
 	if done, urgent := o.session.Unreported(); done == 0 && !urgent || c.endedInStream.Load() {

@@ -23,10 +23,10 @@ const (
 // queueTotal limits the bytes that are queued for all clients together, including what writers are sending.
 //
 // Package share decides how much of the total each user may hold. Two rules protect the clients of one user from each other, each for one
-// half of the total. In the first half, a queue may grow only as long as it is smaller than the part that its user has not used. So n
-// clients that never read leave 1/(n+1) of that half to the others (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory
-// packet switches", 1998). The second half is for queues that hold no more than an equal share of it. So a client that reads still has
-// room, even if clients that stopped reading earlier have filled the first half.
+// half of the total. In the first half, a queue may grow only as long as it is smaller than the part of that half that its user has not
+// used. So n clients that never read leave 1/(n+1) of that half to the others (Choudhury and Hahne, "Dynamic queue length thresholds for
+// shared-memory packet switches", 1998). The second half is for queues that hold no more than an equal share of it. So a client that reads
+// still has room, even if clients that stopped reading earlier have filled the first half.
 //
 // Short queues, and queues within an equal share, accept messages even when their user has used up its share. These bytes are an
 // overdraft, which is left out when other users' shares are computed.
@@ -211,7 +211,7 @@ type queueCost struct {
 }
 
 func (c *queueCost) add(e *session.Entry[outgoing]) {
-	if e.Free && e.Message.body == nil { // an entry that is Free counts only if countRetained gave it a body
+	if e.Free && e.Message.body == nil { // entries outside the client's limits (Free) count only after countRetained
 		return
 	}
 	c.bytes += e.Size

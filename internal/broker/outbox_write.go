@@ -107,7 +107,7 @@ func (o *outbox) gather(out *output) bool {
 		}
 	}
 	if o.phase == connected {
-		o.reportDue() // reports messages that have expired
+		o.reportDue() // tells the state machine about messages that have expired
 	}
 	o.leaving = out.cost.bytes
 	o.writing = len(out.buf) > 0 || len(out.batch) > 0 || out.replay != nil
@@ -136,8 +136,8 @@ func (o *outbox) send(out *output) error {
 		}
 		o.packet(&out.packet, s, out.now)
 		o.aliases.Apply(&out.packet, o.fits)
-		// Large properties and payloads are written straight from the message. Otherwise each slow client would hold a copy of a
-		// message that is counted only once.
+		// Large properties and payloads are written straight from the message. Otherwise each slow client would hold a copy of a message
+		// that the limit on all queues counts only once.
 		out.buf = out.packet.AppendHead(out.buf, c.version)
 		if properties := out.packet.Forward; len(properties) > writeBuffer { // the properties are the last bytes that AppendHead added
 			out.buf = slices.Clone(out.buf[:len(out.buf)-len(properties)])

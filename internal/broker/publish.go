@@ -18,9 +18,9 @@ import (
 // publisher submits a client's publishes and answers them. The reader owns its fields, except for unapplied and caughtUp.
 type publisher struct {
 	client     *client
-	unapplied  atomic.Int64   // publishes submitted or postponed, without a result
+	unapplied  atomic.Int64   // publishes that are submitted or wait to be, and have no result yet
 	caughtUp   pace.Signal    // raised when unapplied falls to 0
-	unreleased *unreleasedIDs // nil unless a resumed session has any; set before the client is admitted
+	unreleased *unreleasedIDs // nil unless a resumed session awaits PUBRELs; set before the client is admitted
 
 	aliases        []string        // topics by alias minus 1; "" if the alias is not defined
 	publish        replica.Publish // reused for every PUBLISH
@@ -177,8 +177,8 @@ func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 	return nil
 }
 
-// submit submits a publish. While the stream is full, publishes at QoS 1 and 2 of MQTT 5 clients wait in the backlog;
-// reading from any other client pauses (docs/semantics.md, "Publishing").
+// submit submits a publish. While the stream is full, publishes at QoS 1 and 2 of MQTT 5 clients wait in the client's backlog, from which
+// another goroutine submits them; reading from any other client pauses (docs/semantics.md, "Publishing").
 func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) error {
 	c := u.client
 	in := &c.input
@@ -225,8 +225,8 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 	return nil
 }
 
-// submitCommand submits a command other than a publish, after everything that the reader has submitted. It blocks only while the
-// backlog is too large. Size is the number of bytes that the command counts in the backlog.
+// submitCommand submits a command other than a publish, after everything that the reader has submitted. It blocks only while the backlog is
+// too large. The argument size is the number of bytes that the command counts in the backlog.
 func (c *client) submitCommand(cmd replica.Command, token replica.Token, size int) error {
 	in := &c.input
 	in.submitted = true

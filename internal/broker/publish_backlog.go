@@ -59,7 +59,7 @@ func (b *backlog) head() postponed {
 	return b.waiting[0]
 }
 
-// next drops the head and returns the next one.
+// next removes the oldest command and returns the one after it.
 func (b *backlog) next() (postponed, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 )
 
 // trackedPublish receives the result of a publish that is tracked individually: because a program or a trace wants the result, or because
-// the message is delivered early. Early delivery goes to local sessions while the node has no quorum, before the message is ordered
-// (docs/semantics.md, "Losing the quorum").
+// the message is delivered early. Early delivery goes to local (not persistent) sessions while the node has no quorum, before the message
+// is ordered (docs/semantics.md, "Losing the quorum").
 type trackedPublish struct {
 	client *client
 	way    *trace.Timeline // nil if the publish is not traced
@@ -27,8 +27,8 @@ type trackedPublish struct {
 // unorderedProperty marks a message that was delivered before it was ordered.
 var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 
-// trackEarly returns the trackedPublish for a publish that is to be delivered early, and makes it the token's owner. It returns
-// nil for other publishes.
+// trackEarly returns the trackedPublish for a publish that is to be delivered early, and stores it in t.Owner, so that it receives the
+// result of the publish. It returns nil for other publishes.
 func (u *publisher) trackEarly(t *replica.Token) *trackedPublish {
 	c := u.client
 	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct {

@@ -54,7 +54,7 @@ func (o *outbox) applyAck(take func(*session.Session[outgoing]) error) error {
 	return err
 }
 
-// WakeAcked wakes the writer after acknowledgements have made room in the send window, and reports them to the stream. It does so
+// WakeAcked wakes the writer after acknowledgements have made room for more messages in flight, and reports them to the stream. It does so
 // once for all acknowledgements that were read together.
 func (c *client) WakeAcked() {
 	if !c.input.acked {
@@ -82,7 +82,7 @@ func (c *client) onPuback(p *mqtt.Puback) error {
 			return s.PubAck(p.PacketID)
 		}
 		err := s.Refuse(p.PacketID)
-		if err == nil && !c.isWorker.Load() { // a refused job is not lost: it goes back to its work queue
+		if err == nil && !c.isWorker.Load() { // a refused message from a work queue is not lost: it goes back there
 			c.recordLoss(loss.ClientRefused, 1)
 		}
 		return err
@@ -117,8 +117,8 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 	}
 }
 
-// onPubrel answers with PUBCOMP: at once for a local session, and after the Release is ordered for a persistent one
-// (docs/semantics.md, "Publishing").
+// onPubrel answers with PUBCOMP: at once for a local session, and for a persistent one after the cluster has ordered the PUBREL as a
+// Release command (docs/semantics.md, "Publishing").
 func (c *client) onPubrel(p *mqtt.Pubrel) error {
 	if c.persistent {
 		c.publisher.unreleased.release(p.PacketID)

@@ -37,7 +37,7 @@ type Stats struct {
 	Expelled           uint64 // connections closed because their user is gone, or has a new password
 	Redirected         uint64 // clients that were told to use another server, at CONNECT or later
 
-	TurnsAwaited        uint64 // times that a reader had to wait for its turn
+	TurnsAwaited        uint64 // times that a client's packets had to wait because Config.Readers others were being handled
 	HeldUp              uint64 // times that reading from a client was delayed because it published too fast
 	DeniedPublishes     uint64 // publishes that permissions or a hook denied
 	DeniedSubscriptions uint64 // subscriptions that permissions or a hook denied

@@ -39,8 +39,8 @@ func (c *client) recordLostEntry(reason loss.Reason, e *session.Entry[outgoing])
 // acknowledged reports whether the entry's message was published at QoS 1 or 2. The QoS of the delivery does not matter.
 func acknowledged(e *session.Entry[outgoing]) bool { return !e.Mark && e.Message.message.QoS > 0 }
 
-// recordLostSession records what is dropped with the session of a connection that has ended: what was not sent, and what the
-// client has not confirmed. The state machine still has the numbered messages.
+// recordLostSession records what is dropped with the session of a connection that has ended: what was not sent, and what the client has not
+// confirmed. Messages that the state machine has numbered are not lost, since it still has them.
 func (c *client) recordLostSession(s *session.Session[outgoing], slow bool) {
 	count := uint64(s.Unconfirmed())
 	for e := range s.Counted() {

@@ -16,11 +16,11 @@ type subscription struct {
 	noLocal           bool
 	retainAsPublished bool
 	order             bool   // messages come with their position in the stream
-	earlyCount        uint64 // the value of dispatcher.earlyCount when the subscription began
+	earlyCount        uint64 // how many messages the node had delivered unordered (without a quorum) when the subscription began
 }
 
-// onSubscribe handles SUBSCRIBE. Local subscriptions begin after the client's earlier publishes have been applied, so a message
-// that it has just retained comes as a retained message. SUBACK is sent when all subscriptions have begun.
+// onSubscribe handles SUBSCRIBE. Local subscriptions, which only this node keeps, begin after the client's earlier publishes have been
+// applied, so a message that it has just retained comes as a retained message. SUBACK is sent when all subscriptions have begun.
 func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Subscriptions))
 	if wantsReceipt(p) {
@@ -124,7 +124,8 @@ func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
 	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, order: q.order}
 }
 
-// subscribe makes local subscriptions for the packet's filters at the given indexes. Index is the stream's current index.
+// subscribe makes local subscriptions for the packet's filters at the given indexes. The last argument, index, is the current position in
+// the ordered stream.
 func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, index uint64) {
 	c, replay := q.client, &replay{index: index}
 	for _, i := range indexes {
@@ -237,5 +238,6 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 	return false
 }
 
-// filterWork is what a topic filter adds to the work of a reader's turn; see netio.TurnWork.
+// filterWork is what each topic filter counts towards the work after which a client's reader must let other readers run; see
+// netio.TurnWork.
 const filterWork = 128

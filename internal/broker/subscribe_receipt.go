@@ -20,7 +20,7 @@ import (
 
 var errReceiptDenied = errors.New("a receipt is only for the message's publisher and for clients that may subscribe to its topic")
 
-// wantsReceipt reports whether a SUBSCRIBE is a request for a receipt.
+// wantsReceipt reports whether a SUBSCRIBE is a request for a receipt: a proof that a message was ordered.
 func wantsReceipt(p *mqtt.Subscribe) bool {
 	return len(p.Subscriptions) == 1 && strings.HasPrefix(p.Subscriptions[0].Filter, receipt.Topics)
 }
@@ -119,7 +119,8 @@ func (c *client) published(m *leaf.Item) bool {
 	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain, false)
 }
 
-// receiptWait is how long a request for a receipt waits while its user has used up its share of PoolReceipts.
+// receiptWait is how long a request for a receipt waits while its user has used up its share of the receipts that the node issues at a time
+// (PoolReceipts).
 const receiptWait = 20 * time.Second
 
 // issueWithinShare issues a receipt as soon as the user's share allows it.
@@ -133,7 +134,8 @@ func (c *client) issueWithinShare(issuer *receipt.Issuer, q receipt.Request) ([]
 	return issuer.Issue(c.ctx, q, c.permitReceipt)
 }
 
-// pushFromReader queues an entry on the apply goroutine, because only that goroutine may add to the queueTotal.
+// pushFromReader queues an entry on the apply goroutine, because only that goroutine may add to the count of bytes in all clients' queues
+// (queueTotal).
 func (c *client) pushFromReader(e session.Entry[outgoing]) error {
 	return c.broker.config.State.Do(func(*replica.Machine) {
 		c.outbox.push(&e)

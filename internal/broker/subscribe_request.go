@@ -13,8 +13,8 @@ type request struct {
 	codes         []mqtt.ReasonCode // one for each filter
 	local         []int             // indexes of the filters whose subscriptions only this node keeps
 	ordered       []int             // indexes of the filters whose subscriptions the state machine keeps
-	undecided     []int             // the part of ordered that has no result yet; owned by the apply goroutine
-	unapplied     int               // chunks of ordered that were not applied yet; owned by the apply goroutine
+	undecided     []int             // the indexes in q.ordered that have no result yet; owned by the apply goroutine
+	unapplied     int               // commands for q.ordered that were not applied yet; owned by the apply goroutine
 	isUnsubscribe bool              // the packet is an UNSUBSCRIBE
 	order         bool              // the user property foxmq-order asks for the position of each message
 	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
@@ -23,7 +23,7 @@ type request struct {
 	explanation   explanation
 	system        []systemRequest
 	replays       []*replay             // the retained messages to send for the current chunk
-	pending       []pendingSubscription // the subscriptions in ordered; the apply goroutine owns it once a chunk is submitted
+	pending       []pendingSubscription // those of q.ordered; the apply goroutine owns it once a chunk is submitted
 
 	queues   bool                // the state machine's level supports work queues
 	caughtUp bool                // the request has already waited for this node to catch up, after a queue was not found

@@ -16,7 +16,7 @@ const (
 
 // replay is a placeholder in a client's queue for the retained messages of new subscriptions. The writer fetches a few messages at a time,
 // so that even a subscription to all topics needs little memory. The replay skips a retained message that was published after the
-// subscriptions began (at index), because the client gets that one as a live message.
+// subscriptions began (at the stream position in the field index), because the client gets that one as a live message.
 type replay struct {
 	index uint64
 	rest  []replayed // the subscriptions that are not done yet
@@ -33,7 +33,7 @@ type replayed struct {
 
 func (r *replay) add(filter string, s subscription) { r.rest = append(r.rest, replayed{filter, s}) }
 
-// mark returns the queue entry for the replay.
+// mark returns the queue entry that stands for the replay.
 func (r *replay) mark() session.Entry[outgoing] {
 	size := entryOverhead
 	for _, s := range r.rest {
@@ -127,9 +127,9 @@ func (q *request) addPending(s *mqtt.Subscription, id uint32) {
 	q.pending = append(q.pending, pendingSubscription{filter: s.Filter, always: s.RetainHandling == 0, subscription: q.subscription(s, id)})
 }
 
-// lazyReplay returns a replay for the retained messages at QoS 0 of a chunk that was applied at the index. The state machine
-// decides which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they can be fetched as
-// the client reads. It returns nil if it is not known which subscriptions get retained messages.
+// lazyReplay returns a replay for the retained messages at QoS 0 of a chunk of a SUBSCRIBE's filters that was applied at the given stream
+// index. The state machine decides which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they
+// can be fetched as the client reads. It returns nil if it is not known which subscriptions get retained messages.
 func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
 	if len(q.pending) < len(codes) {
 		return nil // the request is an UNSUBSCRIBE

@@ -73,7 +73,7 @@ func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
 	}
 }
 
-// replaySystemAll sends the current $SYS values for the request's replicated subscriptions.
+// replaySystemAll sends the current $SYS values for those subscriptions of a SUBSCRIBE that the state machine keeps.
 func (d *dispatcher) replaySystemAll(q *request) {
 	for _, s := range q.system {
 		if q.codes[s.index] < 0x80 {

@@ -171,7 +171,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		e := d.deliveryEntry(job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
 		if _, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
-			continue // keep a forbidden dead letter assigned until the connection ends; a refusal would assign it again at once
+			continue // the client may not read this dead letter; leave it assigned, since after a refusal it would come back at once
 		}
 		c.outbox.push(&e)
 		d.work++

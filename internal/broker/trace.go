@@ -35,10 +35,10 @@ func (u *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPu
 	return f
 }
 
-// Pooled implements txpool.Follower.
+// Pooled implements txpool.Follower: it records that the publish has entered the pool of transactions that wait to be ordered.
 func (f *trackedPublish) Pooled() { f.way.Mark(trace.Pooled, "") }
 
-// Packed implements txpool.Follower.
+// Packed implements txpool.Follower: it records that the publish was put into the event with this ID.
 func (f *trackedPublish) Packed(id hashgraph.ID) { f.way.Packed(id) }
 
 // traceRefused records that a publish has no effect. The code is Success if it repeats an earlier one.

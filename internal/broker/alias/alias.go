@@ -24,7 +24,7 @@ type cell struct {
 }
 
 // Apply sets the alias in a packet, and removes the topic if the client knows the alias [MQTT-3.3.2-12]. Defining an alias makes the packet
-// three bytes longer; if it then exceeds the client's limit, it is sent without an alias.
+// three bytes longer; if it then exceeds the client's Maximum Packet Size, which the function fits checks, it is sent without an alias.
 func (a *Table) Apply(p *mqtt.Publish, fits func(size int) bool) {
 	if a.Max == 0 || len(p.Topic) < minTopicLength {
 		return

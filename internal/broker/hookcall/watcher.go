@@ -54,7 +54,7 @@ type Watcher struct {
 	mu sync.Mutex // guards Call.blocking and Call.stop
 }
 
-// NewWatcher returns a Watcher for the given number of turns.
+// NewWatcher returns a Watcher for a broker in which the given number of readers (turns) may handle packets at a time.
 func NewWatcher(turns int) *Watcher {
 	return &Watcher{cells: make([]cell, cellsPerReader*turns), wake: pace.NewSignal()}
 }
@@ -79,7 +79,7 @@ type Call struct {
 	stop     func() bool // cancels the timer that abandons the reader; guarded by Watcher.mu
 }
 
-// NewCall returns a Call for the reader of a source. Number identifies the connection.
+// NewCall returns a Call for the goroutine that reads from source. The argument number identifies the connection.
 func (w *Watcher) NewCall(ctx context.Context, timeout time.Duration, client Client, source *netio.Source, number uint64) *Call {
 	return &Call{LazyContext: LazyContext{Parent: ctx, Timeout: timeout}, watcher: w, client: client, source: source, number: number}
 }

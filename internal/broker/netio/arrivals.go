@@ -13,8 +13,9 @@ import (
 
 // MQTT promises no order between connections, but people expect one: a client that disconnects and reconnects has sent its old packets
 // first, and a client that has just subscribed expects what another one publishes next. But each connection has its own reader, and if two
-// sockets become readable at about the same time, either reader may run first. So after a wait, a reader lets other readers with unread
-// input go first, if they are few. If many connections have input at once, no client can tell their order, so the reader does not wait.
+// sockets become readable at about the same time, either reader may run first. So after it has waited for input, a reader lets other
+// readers with unread input go first, if they are few. If many connections have input at once, no client can tell their order, so the
+// reader does not wait.
 
 const (
 	// fewArrivals is the number of other readers that a reader waits for at most.
@@ -89,7 +90,8 @@ func (a *Arrivals) unread(s *Source) (others []arrival) {
 	return others
 }
 
-// LetOthersGo waits until other readers have handled their older input. It is called for the first packet after a wait.
+// LetOthersGo waits until other readers have handled their older input. The reader of s calls it for the first packet after it has waited
+// for input.
 func (a *Arrivals) LetOthersGo(s *Source) {
 	others := a.unread(s)
 	if len(others) > fewArrivals {

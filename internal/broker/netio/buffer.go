@@ -31,12 +31,12 @@ type readBuffer struct {
 	raw  syscall.RawConn // nil for other connections
 	fill func(fd uintptr) (done bool)
 	fd   uintptr // the descriptor that Read uses, without blocking, during a call of fill
-	err  error   // the error of the last call of the callback fill or more
+	err  error   // the error from the last call of either callback (the fields fill and more)
 
 	// These fields are for reading the rest of a packet from a plain socket.
 	more func(fd uintptr) (done bool)
 	into []byte
-	n    int // the number of bytes that the callback more has read
+	n    int // the number of bytes that the callback in the field more has read
 
 	now bool // fd is valid; declared here to save padding in the struct
 
@@ -88,8 +88,8 @@ func (s *Source) awaitInput() error {
 	return fmt.Errorf("read packet: %w", err)
 }
 
-// fillBuffer reads the available input, in the reader's turn. It is a callback for syscall.RawConn.Read: if there is no input it returns
-// false, and is called again when input arrives. So waiting needs no more system calls than net.Conn.Read.
+// fillBuffer reads the available input, once it is this reader's turn to handle packets. It is a callback for syscall.RawConn.Read: if
+// there is no input it returns false, and is called again when input arrives. So waiting needs no more system calls than net.Conn.Read.
 func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	b := &s.buffer
 	s.TakeTurn()
@@ -113,7 +113,7 @@ func (s *Source) park() {
 	s.parked.Store(true)
 }
 
-// readRest waits for more bytes of a packet. It reads at most TurnWork bytes at a time.
+// readRest waits for more bytes of a packet. It reads at most TurnWork bytes at a time, so that other readers get their turns.
 func (s *Source) readRest(p []byte) (n int, err error) {
 	b := &s.buffer
 	s.yieldTurn()
@@ -180,7 +180,8 @@ func (s *Source) ReleaseEmptyBuffer() {
 	}
 }
 
-// releaseBuffer returns the buffer to the pool, and tells the owner to forget the last message. Unread input in the buffer is lost.
+// releaseBuffer returns the buffer to the pool, and tells the Source's Owner to drop its references to the last message, which may point
+// into the buffer. Unread input in the buffer is lost.
 func (s *Source) releaseBuffer() {
 	b := &s.buffer
 	if b.in == nil {
@@ -202,8 +203,9 @@ type firstRead struct {
 	err error
 }
 
-// WatchHangUp calls gone if the client closes its connection before stop is called. A client that has given up on its login must
-// leave the queue of password checks. Otherwise its late login would take the client id from its own next connection.
+// WatchHangUp calls the function gone if the client closes its connection before the returned function stop is called. A client that has
+// given up on its login must leave the queue of password checks. Otherwise its late login would take the client id from its own next
+// connection.
 //
 // WatchHangUp reads one byte ahead, which awaitByte consumes later. So a client that has sent more after its CONNECT counts as present.
 func (s *Source) WatchHangUp(gone func()) (stop func()) {

@@ -25,7 +25,7 @@ func (p poll) close() {
 	}
 }
 
-// add and remove ignore errors. After an error, readers merely do not wait for this socket's earlier input.
+// add and remove ignore errors. After an error, other connections' readers merely do not wait until this socket's earlier input is handled.
 func (p poll) add(fd int) {
 	_ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)})
 }

@@ -14,7 +14,8 @@ import (
 // canReadNow says whether readNow works.
 const canReadNow = true
 
-// peek returns the unread input of a socket without consuming it. The result all is false if buf is full or the connection has ended.
+// peek returns the unread input of a socket without consuming it. The second result (all) is false if buf is full or the connection has
+// ended.
 func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
 	_ = socket.Control(func(fd uintptr) { // fails if the socket is closed
 		n, _, err := syscall.Recvfrom(int(fd), buf, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)

@@ -48,7 +48,7 @@ type Source struct {
 type Owner interface {
 	CountRead(bytes int)
 	CountPacket(bytes int) error // called when a long packet has grown to that size; may wait for memory
-	ReleasePacket(keep int32)    // returns the memory that CountPacket has taken, except for keep bytes
+	ReleasePacket(keep int32)    // returns the memory that CountPacket has taken, except for the amount in the argument keep
 	WakeAcked()                  // wakes the writer if acknowledgements allow it to send more; called before waiting for input
 	WakeReplied()                // wakes the writer if answers are queued; called before any wait
 	ForgetMessage()              // drops references into the read buffer; called when the buffer is released

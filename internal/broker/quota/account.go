@@ -75,7 +75,7 @@ type Account struct {
 // Queued returns the length in bytes of the user's queues together. Only the apply goroutine calls it.
 func (a *Account) Queued() int64 { return a.Enqueued - a.Dequeued.Load() }
 
-// Admits reports whether the user, who holds held units of the pool, may take wants more.
+// Admits reports whether the user may take more units of the pool (the argument wants) on top of those that it has (held).
 func (a *Account) Admits(p share.Pool, held, wants int64) bool {
 	if a.Holder.Kind == replica.OperatorHolder {
 		return p.AdmitsOperator(held, wants)

@@ -81,7 +81,7 @@ func NewUsers(ledger *Ledger, limitsOf func(user string, granted Limits) *Limits
 	return &Users{ledger: ledger, limitsOf: limitsOf, byUser: map[replica.Holder]*User{}}
 }
 
-// Enter counts a connection, unless its user has too many. Shown is the user's name for operators.
+// Enter counts a connection, unless its user has too many. The argument shown is the user's name as operators may see it.
 func (t *Users) Enter(user replica.Holder, shown, client string, granted Limits) (*User, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

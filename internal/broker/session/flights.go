@@ -9,11 +9,12 @@ import (
 // identifiers is the number of packet identifiers: 1 to 65,535.
 const identifiers = 65535
 
-// PacketID returns the packet identifier for a delivery number. Deriving it lets a message keep its identifier when the client
-// changes nodes.
+// PacketID returns the packet identifier for a delivery number, which the state machine gives each message at QoS 1 or 2 of a persistent
+// session. Deriving it lets a message keep its identifier when the client changes nodes.
 func PacketID(number uint64) uint16 { return uint16(1 + number%identifiers) }
 
-// flight is a message of a persistent session that was taken from the queue, and whose completion is not ordered yet.
+// flight is a message of a persistent session that was taken from the queue, and for which the cluster has not yet ordered the report that
+// it is complete.
 type flight struct {
 	number uint64
 	state  progress

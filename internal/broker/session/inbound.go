@@ -21,7 +21,7 @@ type Arrival uint8
 const (
 	Fresh    Arrival = iota + 1 // a new message, to be published
 	Repeated                    // a message at QoS 2 that was answered already; only answer it again [MQTT-4.3.3-10]
-	Pending                     // a message at QoS 2 that is being ordered; it will be answered later
+	Pending                     // a message at QoS 2 that the cluster is still ordering; it will be answered later
 )
 
 // Receive handles a PUBLISH at QoS 1 or 2.

@@ -64,7 +64,7 @@ func (s *Session[M]) PubComp(id uint16) error {
 	return nil
 }
 
-// finish completes a message. A numbered message is added to the next Report.
+// finish completes a message. If the state machine has given it a delivery number, that goes into the next Report.
 func (s *Session[M]) finish(id uint16, state *progress) {
 	if number, numbered := s.out.close(id, state); numbered {
 		s.report.Done = append(s.report.Done, number)
@@ -75,7 +75,7 @@ func (s *Session[M]) finish(id uint16, state *progress) {
 type Report struct {
 	Received []uint64 // the client has sent PUBREC
 	Done     []uint64 // the client has sent its last acknowledgement, or the message was skipped
-	Refused  []uint64 // the part of Done that was refused or withheld; only filled after Work was called
+	Refused  []uint64 // the part of Done that the client refused or was not sent; only filled after Work was called
 }
 
 // Report returns the progress since the last call. Call Reported when it has been ordered.

@@ -41,12 +41,12 @@ type Session[M any] struct {
 	bytes  int // total size of the entries that queued counts
 	extra  int // entries in queue that are Free and not Numbered
 	front  []Entry[M]
-	paused bool // set by Pause, cleared by Prepend
+	paused bool // Pop returns nothing; set by Pause, cleared by Prepend
 
 	out      window
 	unsent   uint64 // in a persistent session, no delivery from this number on has been sent
 	report   Report
-	urgent   bool // report includes skipped messages, which block the queue until it is ordered
+	urgent   bool // the next Report lists skipped messages, which block the queue until it is ordered
 	isWorker bool // the client takes jobs from work queues; set by Work
 	in       inbound
 }
@@ -56,8 +56,8 @@ func New[M any](limits Limits) *Session[M] {
 	return &Session[M]{limits: limits, out: window{limit: limits.Send}, in: inbound{maximum: limits.Receive}}
 }
 
-// NewPersistent returns the state of a persistent session on a new connection. Unsent is the first delivery number that earlier connections
-// have not sent. The caller must first Push the deliveries that those connections left unfinished.
+// NewPersistent returns the state of a persistent session on a new connection. The argument unsent is the first delivery number that
+// earlier connections have not sent. The caller must first Push the deliveries that those connections left unfinished.
 func NewPersistent[M any](limits Limits, unsent uint64) *Session[M] {
 	s := New[M](limits)
 	s.out.persistent, s.unsent = true, unsent
@@ -93,7 +93,8 @@ type Entry[M any] struct {
 	Mark bool
 }
 
-// MaxExtra limits the entries that are Free and not Numbered. It is twice the old messages that one command may send.
+// MaxExtra limits the entries that are Free and not Numbered. It is twice the number of old messages that one command of the state machine
+// may send.
 const MaxExtra = 1 << 17
 
 // Sending is an entry taken from the queue.

@@ -14,7 +14,7 @@ var (
 type progress uint8
 
 const (
-	idle        progress = iota // the message is complete, and its completion is ordered if that is necessary
+	idle        progress = iota // the message is complete, and the cluster has ordered any report of that
 	awaitsAck                   // QoS 1: PUBLISH sent
 	awaitsRec                   // QoS 2: PUBLISH sent
 	awaitsOrder                 // QoS 2 in a persistent session: PUBREC has arrived, and must be ordered before PUBREL is sent
@@ -35,15 +35,15 @@ func begin[M any](e *Entry[M]) progress {
 	}
 }
 
-// window has the messages in flight to the client. A local session takes packet identifiers from cells; a persistent one derives
-// them from delivery numbers.
+// window has the messages in flight to the client. A local session takes packet identifiers from a table (the type cells); a persistent one
+// derives them from delivery numbers.
 type window struct {
 	limit      int
 	used       int
 	cells      cells             // for a local session
 	numbers    map[uint16]uint64 // for a local session: delivery numbers by packet identifier, for messages that have one
 	flights    flights           // for a persistent session
-	skipped    int               // flights that were never sent
+	skipped    int               // messages in flights that were skipped instead of sent
 	persistent bool
 }
 
@@ -126,7 +126,7 @@ type cells struct {
 	taken []cell
 }
 
-// open assigns an identifier. Used is the number of messages in flight, including this one.
+// open assigns an identifier. The argument used is the number of messages in flight, including this one.
 func (s *cells) open(used int, state progress) uint16 {
 	if used > len(s.taken) {
 		s.grow()

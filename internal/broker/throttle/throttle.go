@@ -41,7 +41,7 @@ type Throttle struct {
 	usual     pace.Meter
 	spare     pace.Meter
 	seen      int64 // Published at the last scan
-	busyUntil int64 // readers are slowed down until this time: idleAfter after seen last changed
+	busyUntil int64 // readers are slowed down until this time: idleAfter past the last change of the field seen
 }
 
 // started is the time at which the Throttle's clock starts.
@@ -50,7 +50,7 @@ var started = time.Now()
 func clock() int64 { return int64(time.Since(started)) }
 
 // Scan calls the function scan as soon as the limit allows it, unless ctx ends first. That function returns how many messages and bytes it
-// has found. Idle reports whether the node is idle. Persistent says whether the client's session is persistent.
+// has found. The function idle reports whether the node is idle. The argument persistent says whether the client's session is persistent.
 func (t *Throttle) Scan(ctx context.Context, idle func() bool, l *Lag, persistent bool, scan func() (messages, bytes int)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -82,7 +82,8 @@ func (t *Throttle) choose(now int64, idle bool) (*pace.Meter, time.Duration) {
 	return &t.spare, 0
 }
 
-// charge adds the cost of a scan to a budget. Work is how long the scan would have kept all processors busy. The caller holds mu.
+// charge adds the cost of a scan to a budget. The argument work is how long the scan would have kept all processors busy. The caller holds
+// mu.
 func (t *Throttle) charge(budget *pace.Meter, began int64, work time.Duration, l *Lag) {
 	if published := t.Published.Load(); published != t.seen {
 		t.seen, t.busyUntil = published, began+int64(idleAfter)
@@ -105,7 +106,8 @@ type Lag struct {
 	owed      int64 // how many more messages the reader should have scanned
 }
 
-// maxOwed limits Lag.owed, so that a client that has paused for a long time does not get laggingShare for a long time afterwards.
+// maxOwed limits Lag.owed, so that a client that has paused for a long time does not get the larger share of processor time (laggingShare)
+// for a long time afterwards.
 const maxOwed = 20_000
 
 // update reports whether the reader lags.
