@@ -6,7 +6,7 @@ type Connack struct {
 	Code           ReasonCode
 
 	HasSessionExpiry bool
-	SessionExpiry    uint32 // seconds; without HasSessionExpiry the client's value applies
+	SessionExpiry    uint32 // seconds; if HasSessionExpiry is false, the client's value applies
 	ReceiveMaximum   uint16 // never 0 when decoded; 65,535 if the property is absent
 	HasMaximumQoS    bool
 	MaximumQoS       byte // 0 or 1; without HasMaximumQoS it is 2

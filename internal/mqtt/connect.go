@@ -53,7 +53,8 @@ const (
 	connectWillQoS = connectWillQoS1 | connectWillQoS2
 )
 
-// bridgeFlag in MQTT 3's protocol level marks another broker. It is an extension of Mosquitto that others have adopted.
+// bridgeFlag is a bit in the protocol level of an MQTT 3 CONNECT that says that the client is another broker. It is an extension of
+// Mosquitto that others have adopted.
 const bridgeFlag = 0x80
 
 // defaultReceiveMaximum applies if a packet has no Receive Maximum property.

@@ -57,7 +57,7 @@ const (
 	kindRepeated = 0x20 // may be repeated
 )
 
-// inMessage is the scope of properties that are forwarded unaltered.
+// inMessage is the scope (the packets in which they may occur) of the properties that a server forwards unaltered to subscribers.
 var inMessage = in(TypePublish) | inWill | inForward
 
 // properties has the kind and the scope of every property (section 2.2.2.2 of MQTT 5.0). A subscription identifier may be repeated only in
@@ -144,7 +144,7 @@ func (d *decoder) next() bool {
 // has reports whether the property has occurred.
 func (d *decoder) has(id propertyID) bool { return d.seen&(1<<id) != 0 }
 
-// value decodes the property at the start of rest, including its identifier.
+// value decodes the property at the start of d.rest, including its identifier.
 func (d *decoder) value(kind propertyKind) {
 	d.byte()
 	p := &d.prop
@@ -213,7 +213,7 @@ func (d *decoder) checkValue(kind propertyKind) {
 // collector collects properties in wire form. It does not copy them as long as they are contiguous.
 type collector struct {
 	wire      []byte
-	following int // number of bytes after wire in the original list
+	following int // number of bytes that follow c.wire in the packet's property list
 	copied    bool
 }
 

@@ -36,8 +36,8 @@ var scopeNames = map[string]scope{
 	"unsubscribe": in(TypeUnsubscribe), "disconnect": inDisconnect,
 }
 
-// AppendProperty appends a property in wire form, for Publish.Forward or a packet's UserProperties. The words come from a command
-// line: the packet's name or "will", the property's name, and its value. A user-property has two values, a name and a value.
+// AppendProperty appends a property in wire form, for Publish.Forward or a packet's UserProperties. The argument words comes from a command
+// line and holds the packet's name or "will", the property's name, and its value. A user-property has two values, a name and a value.
 func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 	if len(words) < 3 {
 		return nil, errors.New("want a packet, a property and its value, such as publish content-type text/plain")

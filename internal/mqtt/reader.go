@@ -16,15 +16,15 @@ type Reader struct {
 	lending bool
 	lenient bool
 	publish Publish // returned by Next and reused
-	puback  Ack     // returned by Next for a short PUBACK after Lending, and reused
+	puback  Ack     // returned by Next for a short PUBACK if Lending was called, and reused
 	topic   string  // topic of the last PUBLISH; the next PUBLISH often has the same topic
 }
 
 // firstPiece limits the bytes that are allocated for a packet before its data has arrived.
 const firstPiece = 64 << 10
 
-// NewReader returns a Reader for packets of version v and at most limit bytes, including the header. On a server v is
-// 0, and the first CONNECT sets it.
+// NewReader returns a Reader for packets of version v that are no longer than the argument limit, in bytes including the header. On a
+// server v is 0, and the first CONNECT sets it.
 func NewReader(src *bufio.Reader, v Version, limit int) *Reader {
 	return &Reader{src: src, version: v, limit: limit}
 }

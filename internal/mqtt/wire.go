@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// decoder decodes fields from rest. After the first error, which is kept, it returns zero values.
+// decoder decodes fields from the unread bytes of a packet, d.rest. After the first error, which is kept, it returns zero values.
 type decoder struct {
 	rest    []byte
 	err     *Error
@@ -15,7 +15,7 @@ type decoder struct {
 	packet  Type
 	lenient bool // accept packets that break the rules, see Reader.Lenient
 
-	// While the method next decodes a property list, rest holds only the remaining properties.
+	// While the method next decodes a property list, d.rest holds only the remaining properties.
 	after []byte // data after the properties
 	where scope  // scope of the properties
 	seen  uint64 // a bit for each propertyID that has occurred
@@ -198,10 +198,10 @@ func appendBlock[T string | []byte](dst []byte, s T) []byte {
 	return append(dst, s...)
 }
 
-// begin appends the first byte of a packet. Everything appended before finish is its body.
+// begin appends the first byte of a packet. Everything appended from then until the call of finish is its body.
 func begin(dst []byte, t Type) []byte { return append(dst, byte(t)<<4|fixedFlags[t]) }
 
-// finish inserts the length of dst[start:] before it: the remaining length of a packet, or a property length.
+// finish inserts the length of dst[start:] at the offset start: the remaining length of a packet, or a property length.
 func finish(dst []byte, start int) []byte {
 	n := len(dst) - start
 	size := varintSize(uint32(n))

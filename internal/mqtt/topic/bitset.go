@@ -94,14 +94,14 @@ func (m *numberSet) unpack() {
 	m.few, m.many = few, nil
 }
 
-// include adds the numbers that are in both left and other. b must be at least as long as left.
+// include adds to b the numbers that are in both arguments. b must be at least as long as the first.
 func (b bitset) include(left, other bitset) {
 	for i := range min(len(left), len(other)) {
 		b[i] |= left[i] & other[i]
 	}
 }
 
-// exclude removes the numbers in other.
+// exclude removes from b the numbers that are in the argument.
 func (b bitset) exclude(other bitset) {
 	for i := range min(len(b), len(other)) {
 		b[i] &^= other[i]

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A filter with at most branchLevels levels and plusLevels wildcards + is always stored in the tree. However many such filters there
-// are, matching a name visits at most 3,213 nodes: one for each way to put up to plusLevels wildcards into a prefix of up to
+// A filter with at most branchLevels levels and plusLevels wildcards + is always stored in the Trie's radix tree. However many such filters
+// there are, matching a name visits at most 3,213 nodes: one for each way to put up to plusLevels wildcards into a prefix of up to
 // branchLevels levels.
 const (
 	branchLevels = 16
@@ -20,7 +20,7 @@ func branches(filter string) bool {
 	return plus > plusLevels || plus > 0 && strings.Count(filter, "/") >= branchLevels
 }
 
-// branching holds the filters that would exceed maxShapes in the tree.
+// branching holds the filters that are kept out of the tree because it already has too many arrangements of + wildcards (maxShapes).
 //
 // For each depth, and each level that occurs at that depth, a bitmap says which filters have it. So 64 filters at a time are compared
 // with a level of a name. (Lakshman and Stiliadis classify packets in this way, "High-speed policy-based packet forwarding using
@@ -93,8 +93,8 @@ func (b *branching[K, V]) remove(filter string, key K) bool {
 	return true
 }
 
-// each calls the function at for each level of a filter, with the column of that depth. Unless the filter ends with #, it then calls the
-// function ends with the next column.
+// each calls its first callback (at) for each level of a filter, with the column of that depth. Unless the filter ends with #, it then
+// calls the second (ends) with the next column.
 func (b *branching[K, V]) each(filter string, at func(*column, string), ends func(*column)) {
 	i := 0
 	for level := range strings.SplitSeq(filter, "/") {
@@ -170,7 +170,7 @@ func (b *branching[K, V]) match(name string, f func(K, V)) {
 	b.found.each(func(number int) { b.filters[number].each(f) })
 }
 
-// start sets left to the filters that may match the name, given their first level, and clears found.
+// start sets b.left to the filters that may match the name, given their first level, and clears b.found.
 func (b *branching[K, V]) start(name string) {
 	words := (len(b.filters) + 63) / 64
 	b.left, b.found = slices.Grow(b.left[:0], words)[:words], slices.Grow(b.found[:0], words)[:words]
@@ -184,7 +184,8 @@ func (b *branching[K, V]) start(name string) {
 	}
 }
 
-// narrow removes from left the filters that do not match the given level in this column. The result is empty or ends with a non-zero word.
+// narrow removes from b.left the filters that do not match the given level in this column. The result is empty or ends with a non-zero
+// word.
 func (b *branching[K, V]) narrow(c *column, level string) {
 	m := c.exact[level]
 	switch {

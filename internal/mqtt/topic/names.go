@@ -121,8 +121,8 @@ func (n *Names[V]) merge(c int) {
 	}
 }
 
-// Match calls f with each name that is greater than after and matches a valid filter, in order, until f returns false.
-// Start with an empty after; to continue, pass the last name that f received. f must not change n.
+// Match calls f with each name that is greater than the argument after and matches a valid filter, in order, until f returns false. Pass ""
+// as that argument at first; to continue, pass the last name that f received. f must not change n.
 //
 // The time depends on the names that match and on those that a + might have matched, not on all of them.
 func (n *Names[V]) Match(filter, after string, f func(name string, value V) bool) {
@@ -130,8 +130,8 @@ func (n *Names[V]) Match(filter, after string, f func(name string, value V) bool
 	n.MatchSome(filter, after, &steps, f)
 }
 
-// MatchSome calls f with matching names greater than after, but examines at most *steps names, and subtracts their number from *steps. It
-// returns the name to continue from, and whether there may be more.
+// MatchSome calls f with matching names greater than the argument after, but examines at most *steps names, and subtracts their number from
+// *steps. It returns the name to continue from, and whether there may be more.
 func (n *Names[V]) MatchSome(filter, after string, steps *int, f func(name string, value V) bool) (last string, more bool) {
 	p, found := n.find(after)
 	if found {

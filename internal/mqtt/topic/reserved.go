@@ -11,7 +11,7 @@ const (
 // Other prefixes that the broker reserves.
 const (
 	ProgramPrefix = "$foxmq/"        // begins the topics and client IDs of programs that embed a node
-	ReceiptPrefix = "$SYS/receipts/" // begins a topic that requests a receipt
+	ReceiptPrefix = "$SYS/receipts/" // begins a topic that requests a receipt, the proof that a message was ordered
 )
 
 // IsSystem reports whether a name or filter is $SYS or below it.
@@ -37,8 +37,8 @@ func IsDirect(s string) bool { return strings.HasPrefix(s, DirectPrefix) }
 // IsQueue reports whether a name or filter begins with QueuePrefix.
 func IsQueue(s string) bool { return strings.HasPrefix(s, QueuePrefix) }
 
-// Recipient returns the client ID that a topic addresses, or "" if there is none. It accepts only one spelling of an ID, since
-// any other would bypass permissions.
+// Recipient returns the client ID that a topic addresses, or "" if there is none. It accepts only one way of escaping an ID in the topic,
+// since any other would bypass permissions that name the topic.
 func Recipient(name string) string {
 	rest, direct := strings.CutPrefix(name, DirectPrefix)
 	if !direct {

@@ -51,8 +51,8 @@ func levelEnd(name string, start int) int {
 	return len(name)
 }
 
-// mismatch returns the successor for a name whose level at start is not the filter's level want. The argument more says whether the
-// filter continues after want.
+// mismatch returns the successor for a name whose level at the offset start differs from the filter's level, the argument want. The
+// argument more says whether the filter continues after that level.
 func mismatch(name string, start, plus int, want string, more bool) (string, bool) {
 	if exact := name[:start] + want; exact > name {
 		return exact, true

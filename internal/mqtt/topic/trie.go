@@ -6,8 +6,8 @@ import "strings"
 // empty and ready.
 //
 // It is a radix tree of levels: there are nodes only where a filter ends or filters diverge. So each filter, however long, needs at most
-// two nodes. Filters with many wildcards in very many arrangements could make a name visit very many nodes; filters beyond maxShapes
-// arrangements are stored in the field branching instead.
+// two nodes. Filters with many wildcards in very many arrangements could make a name visit very many nodes; once the tree has maxShapes
+// arrangements, filters with further ones are stored outside it, in Trie.branching.
 type Trie[K comparable, V any] struct {
 	root      node[K, V]
 	shapes    shapes
@@ -73,8 +73,8 @@ func head(s string) (level, rest string) {
 	return s[:end], s[end:]
 }
 
-// next descends from n to the child for a level, and returns it with the part of rest that remains below it. It creates or splits a
-// node if necessary.
+// next descends from n to the child for a level, and returns it with the part of the argument rest that remains below it. It creates or
+// splits a node if necessary.
 func (n *node[K, V]) next(level, rest string) (*node[K, V], string) {
 	child := n.child(level)
 	if child == nil {
