@@ -11,7 +11,8 @@ import (
 )
 
 // A pool is a limited resource of the state, such as sessions or retained bytes. An account records how much of each pool one holder uses.
-// Accounts are computed from the other records and are not stored. They limit nothing until the cluster is upgraded to level.Shares.
+// Accounts are computed from the other records and are not stored. A holder may use only part of a pool, its share. Shares are not enforced
+// until the cluster is upgraded to level.Shares.
 
 // HolderKind says what a Holder is. The numbers are stored.
 type HolderKind uint8

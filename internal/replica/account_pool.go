@@ -18,9 +18,9 @@ const (
 	PoolRetained
 	PoolRetainedBytes
 	PoolQueues
-	PoolWaiting // deliveries and jobs
+	PoolWaiting // messages that wait in sessions (deliveries) and work queues (jobs)
 	PoolWaitingBytes
-	PoolDirect // direct messages, charged to their senders; they share the limit of PoolWaiting
+	PoolDirect // messages to one client ($to/), charged to their senders; they count towards PoolWaiting's limit
 	PoolDirectBytes
 
 	Pools // the number of pools
@@ -42,7 +42,8 @@ func (l *Limits) Size(p Pool) int64 {
 	}[p])
 }
 
-// maxCountReserve bounds the reserve (see share.Pool) of pools that count items, so that one user can hold a million of 2²⁰ items.
+// maxCountReserve bounds the reserve of pools that count items: the part that a user who holds most of the pool must leave free for others.
+// With this bound, one user can still hold a million items in a pool of 2²⁰ (1,048,576).
 const maxCountReserve = 1 << 15
 
 func countPool(size, used int) share.Pool {
@@ -62,8 +63,9 @@ type excess struct {
 
 func (e excess) found() bool { return e.holder != nil }
 
-// exceeds checks a request against the account's share and quota in a pool. More is how much the pool grows, and own how much the account
-// grows. The two differ if an item changes its holder or is shared. A request that grows neither is always allowed.
+// exceeds checks a request against the account's share and quota in a pool. The argument more is how much the pool's usage grows, and the
+// argument own how much the account's usage grows. The two differ if an item changes its holder or is shared by several holders. A request
+// that grows neither is always allowed.
 func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) excess {
 	if m.level < level.Shares || more <= 0 && own <= 0 {
 		return excess{}
@@ -99,7 +101,8 @@ func (m *Machine) exceedsSubscriptions(a *account, cost int) excess {
 	return m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), cost, cost)
 }
 
-// chargeSubscription charges a session's account for a subscription, cursor or queue membership. A negative cost releases the charge.
+// chargeSubscription charges a session's account for a subscription, its progress through the retained messages (cursor), or a membership
+// in a work queue. A negative cost releases the charge.
 func (m *Machine) chargeSubscription(s *session, cost int) {
 	m.sessions.subscriptionBytes += cost
 	s.subscriptionBytes += cost

@@ -24,7 +24,8 @@ func (m *Machine) Bars(c *Connect) bool {
 	return old != nil && c.BarredBy(old.user)
 }
 
-// exceedsConnect checks the account's shares for a CONNECT that replaces the session old, which may be nil.
+// exceedsConnect checks whether a CONNECT would exceed the account's share of a limit. The argument old is the session that the CONNECT
+// replaces, or nil.
 func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session, persistent bool) excess {
 	var here, connected, wasPersistent, had int
 	if old != nil {

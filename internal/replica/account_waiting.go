@@ -7,8 +7,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// A delivery is charged to the user of its session, a job to the owner of its queue, and a direct message to its sender. The overhead is
-// charged for every delivery or job. The message itself is charged once per holder, however many of its sessions and queues wait for it.
+// A delivery (a message queued for a session) is charged to the session's user, a job (a message in a work queue) to the queue's owner, and
+// a direct message ($to/) to its sender. A fixed overhead is charged for every delivery or job. The message itself is charged once per
+// account, however many of its sessions and queues wait for it.
 
 // claims counts the deliveries and jobs of one message by account. Most messages have one account, which is stored without a map.
 type claims struct {
@@ -20,7 +21,8 @@ type claims struct {
 
 func (c *claims) has(a *account) bool { return c.first == a || c.others[a] > 0 }
 
-// add counts one more (sign 1) or one fewer (sign -1), and reports whether that was the account's first or last one.
+// add counts one more (sign 1) or one fewer (sign -1) delivery or job for the account, and reports whether that was the account's first or
+// last one.
 func (c *claims) add(a *account, sign int) (only bool) {
 	if c.first == nil && c.others[a] == 0 {
 		c.first = a
@@ -50,8 +52,8 @@ func (c *claims) add(a *account, sign int) (only bool) {
 	return true
 }
 
-// payer returns the account that is charged for a delivery of the body, and the pool p that counts such deliveries. The pool p+1 counts
-// their bytes.
+// payer returns the account that is charged for a delivery of the queued message b, and the pool p that counts such deliveries. The pool
+// p+1 counts their bytes.
 func (b *body) payer(recipient *account) (*account, Pool) {
 	if b.sender != nil {
 		return b.sender, PoolDirect
@@ -59,7 +61,7 @@ func (b *body) payer(recipient *account) (*account, Pool) {
 	return recipient, PoolWaiting
 }
 
-// chargeWaiting counts a delivery or job that is added (sign 1) or removed (sign -1). Own is its size without the message.
+// chargeWaiting counts a delivery or job that is added (sign 1) or removed (sign -1). The argument own is its size without the message.
 func (m *Machine) chargeWaiting(recipient *account, b *body, own, sign int) {
 	a, p := b.payer(recipient)
 	if b.claims.add(a, sign) {
@@ -79,7 +81,7 @@ func (m *Machine) waitingPools() (count, bytes share.Pool) {
 	return countPool(m.limits.Queued, m.counts.Queued), bytes
 }
 
-// exceedsWaiting checks the shares for n more deliveries or jobs of a message. Own is the size of each without the message.
+// exceedsWaiting checks the shares for n more deliveries or jobs of a message. The argument own is the size of each without the message.
 func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess {
 	a, p := b.payer(recipient)
 	count, bytes := m.waitingPools()
@@ -101,8 +103,8 @@ func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
 }
 
-// exceedsJobs checks the shares for n more jobs of a message. Work queues may not use the reserve of the pool of deliveries. So sessions
-// always have some room that work queues cannot take, even if the queues belong to the same user.
+// exceedsJobs checks the shares for n more jobs of a message. Work queues may not use the reserve, the part of the pool of deliveries that
+// heavy users must leave free. So sessions always have some room that work queues cannot take, even if the queues belong to the same user.
 func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
 	count, bytes := m.waitingPools()
 	count = countPool(int(count.Size-count.Reserve), m.counts.WorkMessages+m.counts.WorkDead)

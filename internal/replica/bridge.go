@@ -96,8 +96,8 @@ type bridge struct {
 	recordState
 	Bridge
 	offsets   map[string]Offset   // the offset of the last imported message, by source
-	inStep    bool                // set by the action InStep; while it is true, each Advance updates InStepAt
-	replaced  map[uint64]replaced // by the shortHash of the topic
+	inStep    bool                // the remote retained messages are mirrored here; each Advance then updates InStepAt
+	replaced  map[uint64]replaced // remote retained values that differ from the local ones, by the shortHash of the topic
 	publisher session             // a pseudo session that publishes the imported messages
 }
 
@@ -134,7 +134,8 @@ func (m *Machine) freeBridges(member int) {
 // OwnedBy reports whether the member owns the bridge.
 func (b *Bridge) OwnedBy(member int) bool { return b.Term != 0 && b.Owner == member }
 
-// Serves reports whether a member has client connections or owns bridges. Only such a member needs to be declared dead.
+// Serves reports whether a member has client connections or owns bridges. Only such a member needs to be declared dead when it fails, so
+// that its connections end and its bridges get new owners.
 func (m *Machine) Serves(member int) bool {
 	return m.Connections(member) > 0 || slices.ContainsFunc(m.Bridges().All, func(b Bridge) bool { return b.OwnedBy(member) })
 }

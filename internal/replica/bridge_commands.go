@@ -27,7 +27,8 @@ const (
 	// Claim makes the submitter the owner, if the bridge has none. Index is the first index in the submitter's history; it must not be
 	// above the bridge's position.
 	Claim BridgeAction = iota
-	// Advance moves the position forward to Index, if the submitter owns the bridge. It also renews the owner's lease.
+	// Advance moves the position forward to Index, if the submitter owns the bridge. It also shows the other nodes that the owner is still
+	// active.
 	Advance
 	// Yield works like Advance, and then leaves the bridge without an owner.
 	Yield
@@ -39,7 +40,7 @@ const (
 	Resume
 	// Discard removes the retained messages below RefusedTopics.
 	Discard
-	// Remember is an Advance that also sets the bridge's note.
+	// Remember is an Advance that also sets Bridge.Note, the data left for the next owner.
 	Remember
 	// InStep is an Advance that also reports that the bridge has copied the remote system's retained messages and receives their changes. It
 	// needs level.Shares.
@@ -71,7 +72,8 @@ type Import struct {
 	// With IfAbsent, the message takes effect only if its topic has no retained message, and the outcome is Full if it cannot be retained. An
 	// ordinary import that cannot be retained is still delivered, since its publisher cannot be told.
 	IfAbsent bool
-	// If Refresh is set, the message takes effect only under that condition. The outcome is Full if it cannot be retained.
+	// If Refresh is set, the message takes effect only under the condition that it names (see the type Refresh). The outcome is Full if it
+	// cannot be retained.
 	Refresh Refresh
 	Since   uint64 // for Refresh: the index at which the outage began
 	Message Message

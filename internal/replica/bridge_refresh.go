@@ -15,8 +15,8 @@ import (
 // After an outage a bridge fetches the remote broker's retained messages again. MQTT does not say when they were published. So the state
 // machine compares each one with the last remote value that it knows, and checks whether the local value was published during the outage.
 
-// MaxBridgeReplaced bounds the number of topics for which a bridge remembers a remote value that differs from the local one. The oldest is
-// forgotten first.
+// MaxBridgeReplaced bounds the number of topics for which a bridge remembers a remote retained message that differs from the local one. The
+// oldest is forgotten first.
 const MaxBridgeReplaced = 4096
 
 // Refresh is the condition under which a remote retained message is imported. It is never imported if the local one has the same payload.
@@ -43,7 +43,8 @@ func shortHash(b []byte) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// noteReplaced remembers the remote value when a client replaces or deletes a retained message that a bridge has imported. Old may be nil.
+// noteReplaced remembers the remote value when a client replaces or deletes a retained message that a bridge has imported. The argument old
+// is the previous retained message, or nil.
 func (m *Machine) noteReplaced(old *retainedEntry, client string) {
 	if old == nil || old.ClientID == client || m.level < level.Shares {
 		return

@@ -9,11 +9,11 @@ import (
 
 // Consensus time jumps forward after the cluster was down for long, or when clocks that were behind are corrected. Sessions and bans should
 // not expire because of such a gap. So from level.Queues on, the state machine measures durations by its own time, which is consensus time
-// minus all gaps. Idle periods are not gaps: while any timer is set, members submit transactions often enough that no gap is detected (see
-// Deadline).
+// minus all gaps. A gap is a pause between two transactions that is longer than shortestGap. Idle periods are not gaps: while any timer is
+// set, members submit transactions often enough that no gap is detected (see Deadline).
 const (
 	shortestGap = 3600 * 1_000_000_000 // a pause between two transactions that is longer than this, in ns, is a gap
-	tickEvery   = shortestGap / 2      // half a gap, so that another member has time to submit the Tick if the first one fails
+	tickEvery   = shortestGap / 2      // leaves another member time to submit the Tick command if the first one fails
 )
 
 // advance sets the state machine's time to that of a transaction.
@@ -124,10 +124,10 @@ func (m *Machine) runTimers(res *Result) {
 	}
 }
 
-// Deadline returns the consensus time, in ns, at which a transaction is needed because a timer is due whose effect a
-// client may be waiting for: a will is published, a delivery of a shared subscription moves to another session, or a
-// ban or a queue expires. Node is the member that had the connection or submitted the ban. From level.Queues on, a transaction may also
-// be needed to keep idle time from counting as a gap (clock.go). Ok is false if there is no such time.
+// Deadline returns the consensus time, in ns, at which a transaction is needed because a timer is due whose effect a client may be waiting
+// for: a will is published, a delivery of a shared subscription moves to another session, or a ban or a queue expires. The result node is
+// the member that had the connection or submitted the ban. From level.Queues on, a transaction may also be needed to keep idle time from
+// counting as a gap (clock.go). Ok is false if there is no such time.
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.sessions.urgentTimers) > 0 {
 		first := m.sessions.urgentTimers[0]

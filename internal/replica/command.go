@@ -18,8 +18,8 @@ type Conn struct {
 // Command is the content of a transaction: a pointer to one of the command types of this package. In the stream it
 // follows a Header.
 //
-// A command refers to its connection by the number that the submitting node assigned. If that connection was superseded
-// or has ended, the command is Stale, except for some messages at QoS 0 (see publishOvertaken).
+// A command refers to its connection by the number that the submitting node assigned. If that connection was superseded or has ended, the
+// command has no effect (outcome Stale), except for some messages at QoS 0 (see publishOvertaken).
 type Command interface {
 	// Append appends the command's encoding, which starts with its kind.
 	Append(dst []byte) []byte
@@ -32,9 +32,9 @@ const Never = 1<<32 - 1
 
 // Connect is an accepted CONNECT. It supersedes a connection with the same client ID on any node [MQTT-3.1.4-3].
 //
-// The session is persistent if Expiry is above 0, or if Clean is false and the state has a session of that client ID whose
-// expiry is above 0. Any other session is local. For MQTT 3, a clean session has Clean set and Expiry 0, and any other
-// session has the longest expiry that the broker grants.
+// The session is persistent if Expiry is above 0, or if Clean is false and the state has a session of that client ID whose expiry is above
+// 0. Any other session is local: it ends with its connection, and its node keeps its ordinary subscriptions. For MQTT 3, a clean session
+// has Clean set and Expiry 0, and any other session has the longest expiry that the broker grants.
 //
 // If a client was accepted before its CONNECT was ordered, it was told that no session was present. Its Connect then
 // has Clean set and Expiry 0.
@@ -61,7 +61,7 @@ type End struct {
 	Expiry      uint32 // that interval in seconds, as granted; only with HasExpiry. A local session stays local
 	HasUnsent   bool   // Unsent is valid; only for a persistent session, or with Failed
 	Unsent      uint64 // the lowest delivery number from which on the connection has sent nothing
-	Failed      bool   // the client caused the end, which counts as a failure of jobs that it was sent (see failOldestJobs)
+	Failed      bool   // the client caused the end, a failed attempt for work queue messages sent to it (see failOldestJobs)
 }
 
 // Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
@@ -119,7 +119,8 @@ type Ack struct {
 	// Done lists finished deliveries: acknowledged by PUBACK or PUBCOMP, refused by the client with a reason code
 	// of 0x80 or above, or not sent because they expired or are too large for the client.
 	Done []uint64
-	// Refused lists the deliveries in Done that the client refused or that could not be sent. Jobs among them are requeued.
+	// Refused lists the deliveries in Done that the client refused or that could not be sent. Those from work queues return to their
+	// queues.
 	Refused []uint64
 }
 
@@ -175,7 +176,7 @@ type Header struct {
 	Number      uint64 // counts the transactions of that run, from 0
 }
 
-// MaxHeader is the maximum size of an encoded Header with its salt, in bytes.
+// MaxHeader is the maximum size of an encoded Header with the random bytes that may precede it (see AppendSalt), in bytes.
 const MaxHeader = 1 + len(leaf.Salt{}) + 2*binary.MaxVarintLen64
 
 // MaxCommand is the maximum size of an encoded command in bytes. It is enough for an MQTT packet of 16 MiB, and for a

@@ -39,7 +39,8 @@ func newDecoder(b []byte, level uint64, topics *interner) decoder {
 	return decoder{Decoder: codec.NewDecoder(b, ErrMalformed), level: level, topics: topics}
 }
 
-// require fails if the state machine is below the given level, because programs for lower levels do not know the command.
+// require fails if the state machine is below the given level, because releases of FoxMQ that support only lower levels do not know the
+// command.
 func (d *decoder) require(level uint64) {
 	if d.level < level {
 		d.Fail("unknown kind")
@@ -343,7 +344,7 @@ func (d *decoder) properties() []byte {
 	return b
 }
 
-// flags reads a byte that must be less than end.
+// flags reads a byte of flags, whose value must be less than the argument end.
 func (d *decoder) flags(end byte) byte {
 	b := d.Byte()
 	if b >= end {

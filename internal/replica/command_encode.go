@@ -165,8 +165,8 @@ func (a *Ack) Append(dst []byte) []byte {
 	return dst
 }
 
-// appendAscending appends a strictly ascending list. It writes the length, and then each number as its distance from the previous number
-// plus one (from 0 for the first).
+// appendAscending appends a strictly ascending list. It writes the length, the first number, and then for each further number the
+// difference number - previous - 1.
 func appendAscending(dst []byte, list []uint64) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(list)))
 	least := uint64(0)

@@ -13,7 +13,7 @@ const PieceSize = 128 << 10
 // wait for the whole message. The Publish takes effect at the index of its last piece, whose outcome is that of the Publish.
 //
 // The state machine collects one command of each member at a time. It discards the collected pieces when a first piece arrives, or when the
-// member restarts, leaves or is declared dead. A piece that does not continue the collected ones is Stale.
+// member restarts, leaves or is declared dead. A piece that does not continue the collected ones has no effect (outcome Stale).
 type Piece struct {
 	Total  int    // length of the command
 	Number int    // from 0
@@ -103,7 +103,8 @@ func (m *Machine) dropPieces(n *node) {
 	n.partial = partial{}
 }
 
-// storedPiece is the record of a piece. Each piece has its own record, so that it is hashed at most once.
+// storedPiece is the record that stores a piece in the state. Each piece has its own record, so that it is added to the hash of the state
+// at most once.
 type storedPiece struct {
 	recordState
 	member int

@@ -33,7 +33,8 @@ func (m *Machine) loseDelivery(reason loss.Reason, s *session, p *pending) {
 	}
 }
 
-// loseOverflow reports a message that does not fit into a session's queue. Own is the size of the delivery without its message.
+// loseOverflow reports a message that does not fit into a session's queue. The argument own is the size of the delivery without its
+// message.
 func (m *Machine) loseOverflow(s *session, b *body, own int) {
 	reason := loss.SessionFull
 	if m.roomInQueue(&s.queue, b, own) {
@@ -50,7 +51,7 @@ func (m *Machine) shortage(s *session, b *body, own int) loss.Reason {
 	return loss.ClusterFull
 }
 
-// loseShared reports a message that no member of a group can take, if the group wanted it at QoS 1 or 2.
+// loseShared reports a message that no member of a shared subscription can take, if it was to be delivered at QoS 1 or 2.
 func (m *Machine) loseShared(g *group, b *body) {
 	for _, h := range g.members {
 		if min(h.qos, b.message.QoS) == 0 {
@@ -67,7 +68,8 @@ func (m *Machine) loseShared(g *group, b *body) {
 	}
 }
 
-// loseQueue reports the deliveries left in the queue of an ending session as lost. It is called after reassignShared.
+// loseQueue reports the deliveries left in the queue of an ending session as lost. It is called after reassignShared has moved deliveries
+// of shared subscriptions to other members.
 func (m *Machine) loseQueue(s *session) {
 	reason := loss.SessionEnded
 	if s.endAt.in != nil && s.endAt.at <= m.time {
@@ -82,8 +84,8 @@ func (m *Machine) loseQueue(s *session) {
 	}
 }
 
-// loseBacklog reports that a bridge skips the indexes below to. It counts indexes, since the state machine does not know how many messages
-// they have.
+// loseBacklog reports that a bridge skips the stream indexes from its position up to, but not including, the argument to. It counts
+// indexes, since the state machine does not know how many messages they have.
 func (m *Machine) loseBacklog(b *bridge, to uint64, cause LossCause) {
 	reasons := [lossCauses]loss.Reason{ByOperator: loss.BridgeSkipped, AtLimit: loss.BridgeFull, Gone: loss.BridgeGap}
 	if b.Sends && to > b.Position {

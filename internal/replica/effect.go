@@ -50,8 +50,8 @@ const (
 	Direct
 	// Undeliverable: Conn has published Message to a client that does not exist. The publisher gets reason code 0x10.
 	Undeliverable
-	// Assign: send Delivery, a job of a work queue, on Conn. The delivery has a Number even at QoS 0, where it is finished as soon as it is
-	// sent. Assign effects come after all other effects.
+	// Assign: send Delivery, a message from a work queue, on Conn. The delivery has a Number even at QoS 0, where it is finished as soon as
+	// it is sent. Assign effects come after all other effects.
 	Assign
 )
 
@@ -67,7 +67,7 @@ type Effect struct {
 	Conn     Conn              // the connection concerned; for Deliver the publisher's, which may have ended
 	ClientID string            // client ID of Conn; for Deliver it is needed for No Local
 	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
-	Message  *Message          // for Deliver, Direct and Undeliverable; in a Deliver it may be lent (see Machine.Lend)
+	Message  *Message          // for Deliver, Direct and Undeliverable; in a Deliver it may use borrowed memory (see Machine.Lend)
 	Delivery *Delivery         // for Send and Assign
 	Session  *Session          // for Connected
 	Codes    []mqtt.ReasonCode // for Subscribed and Unsubscribed, in the command's order
@@ -153,7 +153,7 @@ type Token struct {
 // Result is the result of applying one transaction. The broker receives results in stream order.
 type Result struct {
 	Index   uint64 // index in the stream, from 1
-	Time    int64  // consensus time without gaps (clock.go), ns since 1970
+	Time    int64  // consensus time minus long pauses of the cluster ("gaps", clock.go), ns since 1970
 	Gaps    int64  // total length of the gaps: consensus time − Time
 	Node    int    // the member that submitted the transaction
 	Header  Header // zero if it cannot be decoded

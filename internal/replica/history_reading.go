@@ -63,7 +63,7 @@ func (r Reading) Without(filter string) Reading {
 	return slices.DeleteFunc(slices.Clone(r), func(b Behind) bool { return b.Filter == filter })
 }
 
-// Moved returns a copy in which everything before the given position counts as delivered.
+// Moved returns a copy in which no subscription reads from before the given position: earlier messages count as delivered.
 func (r Reading) Moved(to Start) Reading {
 	r = slices.Clone(r)
 	for i := range r {

@@ -19,15 +19,15 @@ import (
 // MaxRecall is the maximum number of messages in a Recall.
 const MaxRecall = 4096
 
-// Limits on parked messages in bytes, for one session and for all. If a session exceeds one, or its user's share, its parked messages are
-// dropped, and it reads them from the history later.
+// Limits on parked messages in bytes, for one session and for all. If a session exceeds one, or the part of the total that its user may
+// use, its parked messages are dropped, and it reads them from the history later.
 const (
 	maxParked      = 8 << 20
 	maxParkedTotal = 64 << 20
 )
 
-// Recall delivers messages from the history, and moves the session's bookmark. It is Stale if the subscriptions have changed. If the
-// queue fills up, the bookmark stops at the first message that does not fit.
+// Recall delivers messages from the history, and moves the session's bookmark. It has no effect (outcome Stale) if the session's
+// subscriptions have changed since Version. If the queue fills up, the bookmark stops at the first message that does not fit.
 type Recall struct {
 	Connection uint64
 	Version    uint64 // see Machine.Reading
@@ -42,7 +42,7 @@ func (r *Recall) connection() uint64 { return r.Connection }
 type bookmark struct {
 	recordState
 	session *session
-	reading Reading  // these subscriptions are not in sessions.filters
+	reading Reading  // subscriptions that read the history; new messages do not match them in sessions.filters
 	live    []string // filters of the subscriptions that have caught up
 	version uint64   // index of the last change of the subscriptions
 	parks   uint64   // the index from which messages are parked; 0 if parking is off

@@ -24,8 +24,8 @@ type KeyValue struct {
 	Index uint64 // index of the transaction that last changed the entry
 }
 
-// Put sets an entry, or removes it if the value is empty. It is an operator's command. If the condition is not met, the outcome is Unknown
-// when the entry does not exist, and Stale when it does.
+// Put sets an entry, or removes it if the value is empty. It is an operator's command. If the condition in the field If is not met, the
+// outcome is Unknown when the entry does not exist, and Stale when it does.
 type Put struct {
 	Key   string
 	Value []byte

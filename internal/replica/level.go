@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Rise raises the state machine to a higher level (package level), starting with the next transaction. A Rise without enough level promises
-// is Invalid. The first release does not know the command, and treats every Rise as Invalid.
+// Rise raises the state machine to a higher level (package level), starting with the next transaction. A Rise is Invalid unless enough
+// members have signed a promise that they support the level. The first release does not know the command, and treats every Rise as Invalid.
 type Rise struct {
 	Level    uint64
 	Promises []event.LevelPromise // by ascending creator

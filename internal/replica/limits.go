@@ -6,9 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Limits bounds the state machine's state. All nodes must have the same limits, or their states would differ, so limits are
-// not a node's setting. A command that would exceed a limit is refused with Full, with reason code 0x97 for a
-// subscription, or with Overflow.
+// Limits bounds the state machine's state. All nodes must have the same limits, or their states would differ, so they cannot be configured
+// per node. A command that would exceed a limit is refused with Full, with reason code 0x97 for a subscription, or with Overflow.
 type Limits struct {
 	Connections   int // live connections of one node
 	Retained      int // number of retained messages
@@ -19,10 +18,10 @@ type Limits struct {
 	SessionSubscriptions int // subscriptions of one session
 	SubscriptionBytes    int // total size of all subscriptions, see SubscriptionCost
 
-	// Queue and QueueBytes bound the unfinished deliveries of one session. The size of a delivery includes the
-	// message, messageOverhead, 4 bytes for each subscription identifier, and the name of the shared subscription.
-	// Retained messages that are sent to new subscriptions do not count. But if the number of those that are unfinished, or that one
-	// Subscribe has sent, reaches Queue, further subscriptions that request retained messages are refused.
+	// Queue and QueueBytes bound the unfinished deliveries of one session. The size of a delivery includes the message, messageOverhead, 4
+	// bytes for each subscription identifier, and the name of the shared subscription. Retained messages that are sent to new subscriptions
+	// do not count. But if a session has Queue unfinished retained messages, or one Subscribe has sent that many, further subscriptions
+	// that request retained messages are refused.
 	Queue      int
 	QueueBytes int
 	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. A message counts only once here, however many sessions wait
@@ -112,7 +111,7 @@ type Counts struct {
 	EntriesRefused       uint64 `json:"entries_refused"`       // changes of entries refused because of Limits
 
 	WorkQueues   int    `json:"work_queues"`
-	WorkMessages int    `json:"work_messages"` // jobs, without dead letters
+	WorkMessages int    `json:"work_messages"` // messages in work queues (jobs), without dead letters
 	WorkDead     int    `json:"work_dead"`     // dead letters
 	WorkRefusing int    `json:"work_refusing"` // queues that are full, and refuse publishers
 	WorkDone     uint64 `json:"work_done"`     // jobs that were acknowledged

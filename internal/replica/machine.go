@@ -40,9 +40,9 @@ type Machine struct {
 type meta struct {
 	recordState
 	index  uint64 // index of the last transaction
-	time   int64  // consensus time of the last transaction, minus gaps (clock.go)
+	time   int64  // consensus time of the last transaction, minus long pauses ("gaps", clock.go)
 	gaps   int64  // total length of the gaps, in ns
-	bodies uint64 // number of bodies created so far
+	bodies uint64 // number of queued messages (type body) created so far
 	level  uint64 // machine level, see package level
 
 	switches uint64           // how often the members have changed
@@ -70,8 +70,8 @@ func New(members int, limits Limits) *Machine {
 // Index returns the index of the last transaction, 0 before the first.
 func (m *Machine) Index() uint64 { return m.index }
 
-// Apply applies the next transaction of the stream and stores the result in res. Node is the number of the member that submitted it, and
-// now its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
+// Apply applies the next transaction of the stream and stores the result in res. The argument node is the number of the member that
+// submitted it, and the argument now is its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
 func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.index++
 	m.messages = 0
@@ -117,9 +117,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	}
 }
 
-// acceptNext reports whether the transaction is its node's next one, and counts it if so. The first transaction of a higher
-// incarnation shows that the node has restarted, so its earlier connections have ended. Any transaction ends the
-// suspicions against its node.
+// acceptNext reports whether the transaction is its node's next one, and counts it if so. The first transaction of a higher incarnation
+// shows that the node has restarted, so its earlier connections have ended. Any transaction cancels other members' reports that its node is
+// down.
 func (m *Machine) acceptNext(res *Result) bool {
 	n := m.members.nodes[res.Node]
 	switch {

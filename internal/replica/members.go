@@ -89,8 +89,8 @@ func (d *decoder) confirm() *Confirm {
 }
 
 // SetMembers tells the state machine which members order the following transactions: the present list, or the next list once it is decided.
-// The state changes only with the next transaction, so the old graph ends and the new graph begins with the same state. Until SetMembers is
-// called, the state machine knows no keys, and members cannot change.
+// The state changes only with the next transaction, so the old members' hashgraph ends with the same state with which the new members'
+// hashgraph begins. Until SetMembers is called, the state machine knows no keys, and members cannot change.
 func (m *Machine) SetMembers(l *membership.List) { m.members.list = l }
 
 // Poll returns the vote on the next list of members. It returns the same pointer until the vote changes.
@@ -105,8 +105,8 @@ var noPoll = &membership.Poll{}
 
 func (m *Machine) switching() bool { return m.members.list.Number > m.switches+1 }
 
-// switchList adapts the state to a new list of members, and ends the connections of those that have left. It drops all suspicions, since
-// the size of a supermajority may have changed.
+// switchList adapts the state to a new list of members, and ends the connections of those that have left. It drops all reports that a
+// member is down (see Suspect), since the size of a supermajority may have changed.
 func (m *Machine) switchList(res *Result) {
 	for _, member := range m.poll.Leaving {
 		m.releaseMember(m.members.nodes[member], res)
@@ -120,7 +120,7 @@ func (m *Machine) switchList(res *Result) {
 	m.switches, m.poll = m.members.list.Number-1, noPoll
 }
 
-// grow makes room for members with numbers below width.
+// grow makes room for members with numbers below the argument width.
 func (m *Machine) grow(width int) {
 	for len(m.members.nodes) < width {
 		m.members.nodes = append(m.members.nodes, newNode(len(m.members.nodes)))

@@ -20,7 +20,7 @@ type Message struct {
 	QoS       byte
 	Retain    bool
 	Direct    bool // the message goes only to the client that its topic names (publish.go)
-	lent      bool // the message points into borrowed memory, see Machine.Lend
+	lent      bool // the message points into memory that the caller will reuse, see Machine.Lend
 }
 
 // deadline returns when the message expires if its expiry interval starts at since, or MaxInt64 if it never does.

@@ -6,7 +6,7 @@ import "github.com/foxmq/foxmq/internal/cluster/level"
 // queued before the state machine reached level.Queues.
 type Position struct {
 	Index  uint64
-	Gaps   int64  // Result.Gaps at that index
+	Gaps   int64  // total length of the cluster's long pauses up to that index (Result.Gaps)
 	Number uint32 // the message's number among the messages of that index
 }
 
@@ -26,8 +26,8 @@ func (m *Machine) positionOf(r *Retained) Position {
 	return Position{r.Index, r.Gaps, r.Number}
 }
 
-// resetRetainedBodies detaches the bodies (see bodyOf) that were created for retained messages below level.Queues, because those bodies
-// have no position. Messages that are already queued do not change.
+// resetRetainedBodies makes the retained messages forget the queued copies (bodies, see bodyOf) that were created for them below
+// level.Queues, because those copies have no position. Messages that are already queued do not change.
 func (m *Machine) resetRetainedBodies() {
 	for _, e := range m.retained.topics.All() {
 		if e.body != nil {

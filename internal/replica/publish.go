@@ -108,12 +108,12 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 	}
 }
 
-// deliver delivers a message to all subscribers: first with a single Deliver effect to the local sessions, whose nodes
-// match their subscriptions, then with a Send each to the persistent sessions, oldest first, and to the groups.
+// deliver delivers a message to all subscribers: first with a single Deliver effect to the local sessions, whose nodes match their
+// subscriptions, then with a Send each to the persistent sessions, oldest first, and to the shared subscriptions (groups).
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
 	m.addPublishEffect(Deliver, from, msg, res)
-	if m.work.refusing.Len() > 0 { // these queues go first, so that sessions cannot take the room that publish has checked for
+	if m.work.refusing.Len() > 0 { // work queues that refuse when full go first, before sessions use up the room checked by publish
 		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
 	if m.sessions.filters.Len() > 0 || m.groups.filters.Len() > 0 {
@@ -200,8 +200,8 @@ func (m *Machine) overflow(s *session, res *Result) {
 // The publisher's node sets Message.Direct when it checks the permission to send direct messages. So a message or will that was accepted
 // below level.Queues stays an ordinary message, even if its topic begins with $to/ and it is published after the upgrade.
 
-// sendDirect sends a direct message. If the recipient has no room for it, sendDirect returns the recipient and the body, and otherwise nil.
-// A full recipient gets no Overflow, because it did not ask for the message.
+// sendDirect sends a direct message. If the recipient has no room for it, sendDirect returns the recipient and the message (as a body), and
+// otherwise nil. A recipient without room is not disconnected with an Overflow, because it did not ask for the message.
 func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
 	to, b := m.sessions.byClient[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.position())

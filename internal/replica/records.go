@@ -34,9 +34,10 @@ import (
 //	job           name, serial           a message in a work queue, with the ID of its body, its failures and who has it
 //	quota         user                   the limits that an operator has set for the user (account_quota.go)
 //
-// From level 7 on, a retained message, a work queue and the body of a direct message begin with their holder (account.go).
+// From level 7 on, a retained message, a work queue and the body of a direct message begin with the user, operator or bridge that is
+// charged for them (account.go).
 //
-// Numbers in keys have eight bytes in big-endian order. A key names a session by its createdAt.
+// Numbers in keys have eight bytes in big-endian order. A key names a session by the index of the CONNECT that created it (createdAt).
 const (
 	recordMeta = iota + 1
 	recordMember
@@ -66,7 +67,7 @@ const (
 	sessionConnected = 1 << iota
 	sessionPersistent
 	sessionWill
-	sessionUrgent // the timer that ends the session is urgent
+	sessionUrgent // a client may be waiting for the effects of the session's end
 	sessionOvertook
 	sessionUser
 	sessionAnonymous
@@ -110,7 +111,7 @@ func (m *meta) appendKey(dst []byte) []byte { return append(dst, recordMeta) }
 
 func (m *meta) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, m.index, uint64(m.time), m.bodies)
-	if m.level > level.First { // the record at level 1 has neither level nor gaps
+	if m.level > level.First { // the record at level 1 has neither the level nor the gaps field
 		dst = appendNumbers(dst, m.level, uint64(m.gaps))
 	}
 	return m.appendMembers(dst)

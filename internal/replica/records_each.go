@@ -96,8 +96,9 @@ func (w *walk) body(b *body) {
 	}
 }
 
-// InOutline reports whether a record is one of the few that describe a state's history: the index, the tree over the stream, the bridges,
-// and the entries whose keys have the prefix. Load can make a small state machine from these records alone, which may only be read.
+// InOutline reports whether a record is one of the few that are needed to export or restore the history that belongs to a state: the index,
+// the tree over the stream, the bridges, and the key-value entries whose keys begin with entryPrefix. Load can make a small state machine
+// from these records alone, which may only be read.
 func InOutline(key []byte, entryPrefix string) bool {
 	switch key[0] {
 	case recordMeta, recordTree, recordBridge:

@@ -165,7 +165,7 @@ func appendElement(dst []byte, r record) []byte {
 	return r.appendValue(dst)
 }
 
-// Seed returns the seed that represents a record in the hash of a state.
+// Seed returns the SHA-256 value (lthash.Seed) that represents a record in the hash of a state.
 func Seed(key, value []byte) lthash.Seed {
 	element := make([]byte, 0, binary.MaxVarintLen64+len(key)+len(value))
 	element = append(binary.AppendUvarint(element, uint64(len(key))), key...)

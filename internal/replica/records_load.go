@@ -46,8 +46,8 @@ type loader struct {
 	clients       interner
 	bodies        map[uint64]*body    // by id
 	sessions      map[uint64]*session // by createdAt
-	unused        int                 // bodies with a record that no queue has used so far
-	missingGroups int                 // groups that have members, but whose own record has not been read yet
+	unused        int                 // loaded messages (bodies) that no loaded delivery refers to yet
+	missingGroups int                 // shared subscriptions that have members, but whose own record has not been read yet
 }
 
 func (l *loader) load(key, value []byte) error {
@@ -168,7 +168,7 @@ func (l *loader) member() record {
 	return n
 }
 
-// bodyID reads the ID of a body that was already created; 0 means none.
+// bodyID reads the ID of a queued message (body) that was already created; 0 means none.
 func (l *loader) bodyID() uint64 {
 	id := l.decoder.Uvarint()
 	l.check(id <= l.machine.bodies, "body id")

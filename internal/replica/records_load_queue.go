@@ -86,7 +86,7 @@ func (l *loader) groupName() string {
 	return string(b)
 }
 
-// ids reads subscription identifiers until the record ends. Most is the maximum number to read.
+// ids reads subscription identifiers until the record ends. The argument most is the maximum number to read.
 func (l *loader) ids(most uint64) (ids []uint32) {
 	d := &l.decoder
 	for least := uint32(1); d.Err == nil && len(d.Rest) > 0 && uint64(len(ids)) < most; {

@@ -92,7 +92,7 @@ func (l *loader) disconnect(s *session, willAt, endAt int64, urgent bool) {
 	}
 }
 
-// sessionRef reads the createdAt of a session and returns that session, or nil if there is none.
+// sessionRef reads the index of the CONNECT that created a session (createdAt), and returns that session, or nil if there is none.
 func (l *loader) sessionRef() *session {
 	s := l.sessions[l.decoder.Uvarint()]
 	l.check(s != nil, "no such session")

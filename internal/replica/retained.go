@@ -48,7 +48,7 @@ func (e *retainedEntry) Before(other *retainedEntry) bool { return e.deadline() 
 // Moved implements container.Item.
 func (e *retainedEntry) Moved(index int) { e.heapIndex = index }
 
-// growth returns how much the store grows if the message replaces old, which may be nil.
+// growth returns how much the store grows if the message replaces the entry old, which may be nil.
 func (r *Retained) growth(old *retainedEntry) (count, bytes int) {
 	if old == nil {
 		return 1, r.size()
@@ -56,14 +56,14 @@ func (r *Retained) growth(old *retainedEntry) (count, bytes int) {
 	return 0, r.size() - old.size()
 }
 
-// hasRoom reports whether the limits allow a message to replace old, which may be nil.
+// hasRoom reports whether the limits allow a message to replace the entry old, which may be nil.
 func (s *retained) hasRoom(old *retainedEntry, r *Retained) bool {
 	count, bytes := r.growth(old)
 	return s.topics.Len()+count <= s.limits.Retained && s.bytes+bytes <= s.limits.RetainedBytes
 }
 
-// exceedsRetained checks the account's shares for a message that replaces old, which may be nil. If the holder of old is unknown, old
-// counts as the account's own.
+// exceedsRetained checks whether a new retained message would exceed the account's share of a limit. The argument old is the message that
+// it replaces, or nil. If it is not known who is charged for that message, it counts as the account's own.
 func (m *Machine) exceedsRetained(a *account, old *retainedEntry, r *Retained) excess {
 	count, bytes := r.growth(old)
 	ownCount, ownBytes := count, bytes
@@ -126,8 +126,8 @@ func (s *retained) expire(now int64) {
 	}
 }
 
-// Retained calls f for each retained message whose topic matches the filter, sorted by topic, until f returns false. Only topics that sort
-// behind the argument after are included, so that a caller can stop and continue later. The filter must be valid, and f must not call
+// Retained calls f for each retained message whose topic matches the filter, sorted by topic, until f returns false. Only topics that are
+// greater than the argument after are included, so that a caller can stop and continue later. The filter must be valid, and f must not call
 // Apply.
 func (m *Machine) Retained(filter, after string, f func(Retained) bool) {
 	m.retained.topics.Match(filter, after, func(_ string, e *retainedEntry) bool { return f(e.Retained) })

@@ -57,7 +57,7 @@ func (s *session) lastCursor() *cursor {
 	return s.cursors[len(s.cursors)-1]
 }
 
-// pauses lists the session's Subscribes that still have retained messages to send.
+// pauses lists the session's Subscribe commands that still have retained messages to send.
 func (s *session) pauses() (list []PausedReplay) {
 	for i, c := range s.cursors {
 		if i == 0 || c.index != s.cursors[i-1].index {

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A new subscription may match a million retained messages. From level.Queues on, a transaction sends only one batch of them and leaves a
-// cursor. The connection's node asks for the next batch when it has sent the last one.
+// A new subscription may match a million retained messages. From level.Queues on, a transaction sends only one batch of them and stores a
+// cursor that records how far it got. The connection's node asks for the next batch when it has sent the last one.
 
 // Limits of a batch in addition to Limits.Replay: the size of its messages, and the number of topics examined.
 const (
@@ -73,7 +73,7 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	var done *cursor
 	for len(s.cursors) > 0 && s.cursors[0].index == r.Index {
 		c := s.cursors[0]
-		if done != nil { // a wide gap between numbers would make the node wait for acknowledgements
+		if done != nil { // skip no delivery numbers: a wide gap would make the node wait for acknowledgements
 			c.next = done.next
 		}
 		had := c.cost()
@@ -90,8 +90,8 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	return Applied
 }
 
-// mayPause checks the user's share for a cursor that is new or has grown. If the cursor does not fit, the connection gets an Overflow, and
-// the replay ends.
+// mayPause reports whether a new or grown cursor fits into the user's share of the memory for subscriptions. If not, the connection is
+// closed with an Overflow, and the replay ends.
 func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
 	e := m.exceedsSubscriptions(s.account, growth)
 	if e.found() {
@@ -151,8 +151,8 @@ type version struct {
 	index uint64
 }
 
-// bodyOf returns the body that all deliveries of a retained message to new subscriptions share. Below level.Queues the retained message's
-// record contains the body's ID, so that record changes too.
+// bodyOf returns the queued copy (body) that all deliveries of a retained message to new subscriptions share. Below level.Queues the
+// retained message's record contains the body's ID, so that record changes too.
 func (m *Machine) bodyOf(e *retainedEntry) *body {
 	if e.body == nil && m.level < level.Queues {
 		e.body = m.newBody(e.Message, e.Time, m.positionOf(&e.Retained))

@@ -10,7 +10,7 @@ type sessions struct {
 	byClient map[string]*session
 	filters  topic.Trie[*session, subscriptionOptions] // the subscriptions of persistent sessions, except shared ones
 
-	// The timers of disconnected sessions. A client may be waiting for the effect of an urgent one.
+	// The timers of disconnected sessions. A timer is urgent if a client may be waiting for its effect, such as a will.
 	urgentTimers, otherTimers schedule
 
 	subscriptionBytes int      // see Limits.SubscriptionBytes
@@ -36,8 +36,8 @@ type session struct {
 
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
 	queue         queue
-	bookmark      *bookmark      // nil unless subscriptions began in the history
-	cursors       []*cursor      // sorted by their reserved delivery numbers
+	bookmark      *bookmark      // position in the history; nil unless subscriptions began there
+	cursors       []*cursor      // progress in sending retained messages, by delivery number
 	work          *sessionWork   // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
@@ -76,7 +76,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 		if old.connected && old.user == c.User { // late messages are published as the session's user, so the user must be the same
 			overtaken = old.conn
 		}
-		if old.conn.Node == res.Node { // a reconnect to another node may mean that the old node failed, so it fails no jobs
+		if old.conn.Node == res.Node { // after a move to another node, count no failed attempt: the old node may be at fault
 			m.failOldestJobs(old, old.queue.next)
 		}
 		m.takeOver(old, present, res)
@@ -115,13 +115,13 @@ func (m *Machine) roomForConnection(old *session, node int) bool {
 	return len(m.members.nodes[node].connections)-oneIf(replaces) < m.limits.Connections
 }
 
-// roomForSession reports whether the limits allow a new persistent session that replaces old, which may be nil.
+// roomForSession reports whether the limits allow a new persistent session that replaces the session old, which may be nil.
 func (m *Machine) roomForSession(old *session) bool {
 	return m.counts.Sessions-oneIf(old != nil && old.persistent) < m.limits.Sessions
 }
 
-// roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of old, which may be nil. A CONNECT that
-// needs no more space is never refused.
+// roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of the session old, which may be nil. A
+// CONNECT that needs no more space is never refused.
 func (m *Machine) roomForWill(old *session, c *Connect) bool {
 	had, wants := 0, sessionCost(c.ClientID, c.Will)+userCost(c.User)
 	if old != nil {

@@ -10,7 +10,7 @@ import (
 const blockSize = 64
 
 // block holds a session's unfinished deliveries within a range of blockSize numbers. It is stored and hashed as one record, except in the
-// old format (see single). An empty block is deleted.
+// format from below level.Queues, which has a record for each delivery (see single). An empty block is deleted.
 type block struct {
 	recordState
 	session *session
@@ -52,7 +52,8 @@ func (b *block) insert(number uint64, p pending, c *changes) int {
 	return i
 }
 
-// intern returns a via that equals v and that the block already uses, or else v. So a block's vias can be compared by pointer.
+// intern returns an equal value that the block already uses, or else v. So the values of type via (the subscriptions that caused a
+// delivery) in one block can be compared by pointer.
 func (b *block) intern(v *via) *via {
 	for i := len(b.list) - 1; i >= 0 && v != nil; i-- {
 		if v.equal(b.list[i].via) {
@@ -94,8 +95,8 @@ func (b *block) appendKey(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordBlock, b.session), b.first)
 }
 
-// appendValue encodes the block as ranges of consecutive deliveries that differ only in their bodies. A range starts with its offset,
-// length, flags and via. Each body ID follows as the difference from the previous ID, which usually takes one byte.
+// appendValue encodes the block as ranges of consecutive deliveries that differ only in their messages (bodies). A range starts with its
+// offset, length, flags and via. Each body ID follows as the difference from the previous ID, which usually takes one byte.
 func (b *block) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, b.session.createdAt, b.first)
 	id := uint64(0)

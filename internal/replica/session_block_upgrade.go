@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Below level.Queues each delivery has a record of its own. Converting millions of them to blocks at once would stop all nodes for many
-// seconds, so each transaction after the upgrade converts only a few blocks.
+// Below level.Queues each delivery has a record of its own. Converting millions of them at once to blocks, which store up to 64 deliveries
+// in one record, would stop all nodes for many seconds, so each transaction after the upgrade converts only a few blocks.
 const (
 	convertEvery = 2_000_000 // one block is converted per this many ns of the state machine's time
 	convertMost  = 4         // maximum number of blocks that one transaction converts
@@ -69,8 +69,9 @@ func (m *Machine) findUnconverted() {
 	})
 }
 
-// convert replaces the single records of as many blocks as the time since the last transaction allows. It starts with the
-// last block, so that Load, which reads single records first, gets a session's deliveries in order.
+// convert replaces the per-delivery records of some blocks by one record per block. The time since the last transaction decides how many
+// blocks (see convertEvery). It starts with the last block, so that Load, which reads single records first, gets a session's deliveries in
+// order.
 func (m *Machine) convert(since int64) {
 	for due := min(m.time/convertEvery-since/convertEvery, convertMost); due > 0 && len(m.sessions.unconverted) > 0; {
 		last := len(m.sessions.unconverted) - 1

@@ -82,7 +82,7 @@ type body struct {
 	time     int64 // start of its expiry interval
 	position Position
 	uses     int // number of pending deliveries and jobs
-	jobs     int // number of jobs
+	jobs     int // how many of the uses are jobs (messages in work queues)
 	claims   claims
 	sender   *account // the sender of a direct message, from level.Shares on; otherwise nil
 }

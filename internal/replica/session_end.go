@@ -35,7 +35,7 @@ func (m *Machine) endConnections(n *node, res *Result) {
 		m.groups.eachMembership(s, func(g *group, _ *storedSubscription) { groups[g] = struct{}{} })
 		ended = append(ended, s)
 	}
-	for g := range groups { // once per group, as removing members one by one takes quadratic time
+	for g := range groups { // once per shared subscription, as removing members one by one takes quadratic time
 		g.online = slices.DeleteFunc(g.online, func(h *storedSubscription) bool { return !h.session.connected })
 	}
 	for _, s := range ended {
@@ -43,7 +43,8 @@ func (m *Machine) endConnections(n *node, res *Result) {
 	}
 }
 
-// endConnection removes the session's connection, marks it offline in its groups, and adds an effect of the given kind.
+// endConnection removes the session's connection, marks the session offline in its shared subscriptions (groups), and adds an effect of the
+// given kind.
 func (m *Machine) endConnection(s *session, kind Kind, res *Result) {
 	m.detachConnection(s, kind, res)
 	m.groups.eachMembership(s, (*group).markOffline)

@@ -15,7 +15,8 @@ type queue struct {
 	next    uint64 // number of the next delivery
 	offered uint64 // deliveries below this number may have been sent; those from it on have not
 	// implied counts the newest deliveries that were queued while the client was disconnected and are all unfinished. The session's record
-	// stores next minus implied, and Load counts them again. So queuing for a disconnected session changes only a block's record.
+	// stores the field next minus this count, and Load adds the deliveries that it finds. So queuing for a disconnected session changes
+	// only the record of a block of deliveries, and not the session's record.
 	implied uint64
 
 	blocks   []*block                   // by ascending numbers
@@ -27,8 +28,8 @@ type queue struct {
 	expiring container.Heap[*block]     // the blocks with unsent deliveries that can expire
 }
 
-// fits reports whether the limits and shares allow one more delivery of the message in the session's queue. Own is the size of the delivery
-// without its message.
+// fits reports whether the limits and shares allow one more delivery of the message in the session's queue. The argument own is the size of
+// the delivery without its message.
 func (m *Machine) fits(s *session, b *body, own int) bool {
 	m.expireQueue(s)
 	return m.roomInQueue(&s.queue, b, own) && m.roomInAll(b, own, m.overhead()) &&
@@ -44,13 +45,14 @@ func (m *Machine) roomInQueue(q *queue, b *body, own int) bool {
 	return count < m.limits.Queue && bytes+b.message.size()+own <= m.limits.QueueBytes
 }
 
-// roomInAll reports whether the limits for all queues together allow one more delivery. Overhead is added for every delivery.
+// roomInAll reports whether the limits for all queues together allow one more delivery. The argument overhead is the fixed number of bytes
+// charged for each delivery.
 func (m *Machine) roomInAll(b *body, own, overhead int) bool {
 	fresh := oneIf(b.uses == 0)*b.message.size() + own
 	return m.counts.Queued < m.limits.Queued && m.counts.QueuedBytes+fresh <= m.limits.QueuedBytes-(m.counts.Queued+1)*overhead
 }
 
-// reserve takes count delivery numbers of a session, and returns the first.
+// reserve allocates the given number of consecutive delivery numbers in a session, and returns the first.
 func (m *Machine) reserve(s *session, count uint64) uint64 {
 	q := &s.queue
 	q.next += count
@@ -127,7 +129,8 @@ func (q *queue) search(number uint64) (i int, found bool) {
 	return slices.BinarySearchFunc(q.blocks, first, func(b *block, first uint64) int { return cmp.Compare(b.first, first) })
 }
 
-// blockFor returns the block for a new delivery, and creates it if necessary. If single is true, a new block uses the old format.
+// blockFor returns the block for a new delivery, and creates it if necessary. If the argument single is true, a new block uses the format
+// from below level.Queues, with a record for each delivery.
 func (s *session) blockFor(number uint64, single bool) *block {
 	q := &s.queue
 	i, found := q.search(number)
@@ -153,7 +156,8 @@ func (q *queue) find(number uint64) (*block, int) {
 	return nil, 0
 }
 
-// from returns the deliveries numbered least or higher, with their numbers. The queue must not change during the iteration.
+// from returns the deliveries whose numbers are not below the argument least, with their numbers. The queue must not change during the
+// iteration.
 func (q *queue) from(least uint64) iter.Seq2[uint64, *pending] {
 	return func(yield func(uint64, *pending) bool) {
 		start, _ := q.search(least)

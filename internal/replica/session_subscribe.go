@@ -23,7 +23,7 @@ type storedSubscription struct {
 	subscriptionOptions
 	session *session
 	filter  string
-	joined  uint64  // index of the SUBSCRIBE that created a shared subscription, which orders its group; 0 if not shared
+	joined  uint64  // index of the SUBSCRIBE that created a shared subscription, to order its members; 0 if not shared
 	cursor  *cursor // nil unless retained messages remain to be sent
 }
 
@@ -55,7 +55,7 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 		}
 		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
 		waiting := max(s.queue.replayed, len(res.Effects)-first)
-		mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes // cursors can push the total above the limit
+		mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes // cursors can exceed the limit
 		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, mayReplay, &left, res)
 	}
 	if last := s.lastCursor(); last != nil && last.index == m.index {

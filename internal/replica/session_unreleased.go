@@ -14,8 +14,9 @@ type page struct {
 	ids     [4]uint64 // one bit for each identifier
 }
 
-// A session's pages count towards PoolWillBytes, except for the first freePages, which are enough for 1,024 consecutive identifiers. Pages
-// do not count towards Limits.SessionBytes, because a state from below level.Shares may already be at that limit.
+// A session's pages count towards its user's share of the memory for wills (PoolWillBytes), except for the first freePages, which are
+// enough for 1,024 consecutive identifiers. Pages do not count towards Limits.SessionBytes, because a cluster may already be at that limit
+// when it is upgraded to level.Shares.
 const (
 	freePages    = 5
 	pageOverhead = 192
@@ -35,7 +36,7 @@ func (m *Machine) chargePages(s *session, bytes int) {
 	s.account.add(PoolWillBytes, bytes)
 }
 
-// mayAddUnreleased checks the user's share for one more packet identifier.
+// mayAddUnreleased reports whether the user's share has room for one more packet identifier that waits for PUBREL.
 func (m *Machine) mayAddUnreleased(s *session, id uint16) bool {
 	return s.pages < freePages || !s.unreleased[byte(id>>8)].empty() ||
 		m.allows(m.exceeds(s.account, PoolWillBytes, m.willPool(), pageOverhead, pageOverhead))

@@ -13,7 +13,8 @@ type groups struct {
 	byName  map[string]*group // by $share/group/filter
 	filters topic.Trie[*group, struct{}]
 
-	// reassigning is the account whose deliveries reassignShared is moving. A move within that account skips the check of its share.
+	// reassigning is the account whose deliveries reassignShared is moving. A move between two sessions of that account does not raise its
+	// usage, so its share is not checked.
 	reassigning *account
 }
 
@@ -104,7 +105,7 @@ const (
 )
 
 // choose returns the member that gets a message, or nil if none can take it, and advances the round robin. It ignores members whose ability
-// is below least.
+// is below the argument least.
 func (m *Machine) choose(g *group, b *body, least int) *storedSubscription {
 	to := m.firstAble(g, g.online, able, b)
 	if to == nil && least <= waiting && b.message.QoS > 0 { // messages at QoS 0 are not queued
@@ -143,7 +144,7 @@ func (m *Machine) ability(to *storedSubscription, b *body) int {
 	}
 }
 
-// sendToGroup sends a message to one member. If all queues are full, the next connected member gets an Overflow.
+// sendToGroup sends a message to one member. If all queues are full, the next connected member is disconnected with an Overflow.
 func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	if to := m.choose(g, b, waiting); to != nil {
 		m.sendToMember(g, to, b, res)

@@ -35,10 +35,11 @@ func (l *loader) tree() record {
 // Enter tells the state machine which event carries the transactions that follow.
 func (m *Machine) Enter(id event.ID) { m.tree.event = id }
 
-// Tree returns the right edge of the tree over the stream. Its last leaf is that of Index.
+// Tree returns the right edge of the tree over the stream: the hashes that are needed to add leaves and to compute the root. Its last leaf
+// is that of Index.
 func (m *Machine) Tree() merkle.Edge { return *m.tree.Edge() }
 
-// TreeHead returns the head of that tree.
+// TreeHead returns the index range and root hash of the tree over the stream.
 func (m *Machine) TreeHead() leaf.Head { return leaf.HeadOf(m.tree.Edge(), m.index) }
 
 // keptItems is the largest capacity of tree.entry that is kept for reuse.
@@ -91,7 +92,8 @@ var itemKinds = [256]leaf.Kind{
 	Deliver: leaf.Message, Connected: leaf.Connected, Superseded: leaf.Superseded, Ended: leaf.Ended, Dismissed: leaf.Dismissed,
 }
 
-// saltMark precedes the salt of a transaction. No header starts with it, because incarnations count from 1.
+// saltMark precedes the salt of a transaction: random bytes that keep a short payload from being guessed from its hash. No header starts
+// with it, because incarnations count from 1.
 const saltMark = 0
 
 // AppendSalt appends the 16 random bytes that may precede a Header from level.Queues on.

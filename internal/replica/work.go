@@ -68,8 +68,8 @@ type workQueue struct {
 	live, dead lane
 	serial     uint64 // the last value given to job.serial or worker.servedAt
 	idleSince  int64  // when the expiry timer started; 0 if the queue has members or never expires
-	dropped    uint64 // messages for which a lane had no room
-	refusing   bool   // see updateRefusing
+	dropped    uint64 // messages dropped for lack of room
+	refusing   bool   // the queue is full and refuses publishers
 }
 
 // lane holds either the jobs of a work queue or its dead letters, and the workers that take them.

@@ -47,7 +47,8 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 	case c.Filter != "" && c.Filter != q.filter:
 		return Stale
 	}
-	// A queue that refuses is charged to the operator. Otherwise its creator could stop all publishers by using up its own share.
+	// A queue that refuses publishers when full is charged to the operator's account. Otherwise its creator could stop all publishers by
+	// using up its own share.
 	if q.account != operator && (c.AtLimit == RefuseNew || q.account.Kind == UnknownHolder && m.level >= level.Shares) {
 		m.chargeQueue(q, -1)
 		q.account = operator

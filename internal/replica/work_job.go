@@ -37,7 +37,7 @@ type jobExpiry struct {
 // Before implements container.Item. The order of equal times does not matter.
 func (e *jobExpiry) Before(other *jobExpiry) bool { return e.at < other.at }
 
-// deliverToQueues adds the message of a Deliver effect to each work queue in filters that matches its topic.
+// deliverToQueues adds the message of a Deliver effect to each work queue that is in the given trie and whose filter matches the topic.
 func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, struct{}]) {
 	w := &m.work
 	filters.Match(e.Message.Topic, func(q *workQueue, _ struct{}) { w.matched = append(w.matched, q) })
@@ -54,7 +54,7 @@ func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, str
 	w.matched = w.matched[:0]
 }
 
-// offerJob appends a message to a lane, if the limits allow that.
+// offerJob appends a message to a lane (a queue's ordinary jobs, or its dead letters), if the limits allow that.
 func (m *Machine) offerJob(l *lane, b *body) {
 	q := l.queue
 	m.changes.touch(q)
@@ -217,8 +217,9 @@ func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
 	}
 }
 
-// failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if that job's number is below unsent. The
-// other jobs were probably only prefetched. They must not become dead letters just because the oldest job crashes every client.
+// failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if that job was sent (its delivery number
+// is below the argument unsent). The other jobs were probably only prefetched. They must not become dead letters just because the oldest
+// job crashes every client.
 func (m *Machine) failOldestJobs(s *session, unsent uint64) {
 	if s.work == nil {
 		return

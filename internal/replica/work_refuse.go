@@ -6,8 +6,8 @@ import (
 )
 
 // A work queue with the policy RefuseNew never drops a message because of its own limits. If it has no room for a Publish, the Publish is
-// Refused and has no effect at all. Wills, imports and dead letters cannot be refused, so they may exceed the limits. The queue also
-// refuses publishers while its dead letters are at the limit, which bounds their number.
+// Refused and has no effect at all. Wills, messages imported by bridges and dead letters cannot be refused, so they may exceed the limits.
+// The queue also refuses publishers while its dead letters are at the limit, which bounds their number.
 //
 // Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to stop all publishers.
 
@@ -86,7 +86,8 @@ func (m *Machine) refuses(msg *Message) bool {
 		!m.allows(m.exceedsQueues(matched, msg, jobs, jobOverhead)))
 }
 
-// exceedsQueues checks the share of each queue as if that queue got all the jobs, so that the order of the queues does not matter.
+// exceedsQueues checks the share of each queue's account as if that queue got the jobs of all the queues, so that the order of the queues
+// does not matter.
 func (m *Machine) exceedsQueues(queues []*workQueue, msg *Message, jobs, own int) (first excess) {
 	b := &body{message: msg}
 	for _, q := range queues {

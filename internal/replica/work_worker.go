@@ -5,7 +5,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// worker is the membership of a session in a lane.
+// worker is the membership of a session in a lane: either the ordinary messages (jobs) of a work queue, or its dead letters.
 type worker struct {
 	recordState
 	heapIndex // in lane.ready
@@ -50,11 +50,11 @@ func (s *session) workers() map[*lane]*worker {
 	return s.work.workers
 }
 
-// joins reports whether one of the command's filters names a work queue.
+// joins reports whether subscribing to the given filter with this command joins a work queue.
 func (c *Subscribe) joins(filter string) bool { return c.Queues != nil && topic.IsQueue(filter) }
 
 // joinQueue makes a session a member of a queue, and creates the queue if necessary. The subscription must have the queue's filter, since
-// the client's node has checked the permissions for that filter. QoS 1 is the highest grant, since a job may be sent more than once.
+// the client's node has checked the permissions for that filter. At most QoS 1 is granted, since a job may be sent more than once.
 func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.ReasonCode {
 	name, filter, ok := topic.ParseQueue(want.Filter)
 	l := m.work.lane(name)
@@ -138,7 +138,7 @@ func (m *Machine) updateReady(w *worker) {
 }
 
 // updateWorkers requeues a session's jobs and updates its workers after its connection has begun or ended. The result does not depend on
-// the order of the maps.
+// the order in which Go iterates over the maps.
 func (m *Machine) updateWorkers(s *session) {
 	if s.work == nil {
 		return

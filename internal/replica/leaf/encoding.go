@@ -158,7 +158,7 @@ func (d *decoder) block() []byte {
 	return nil
 }
 
-// text reads a string. If it equals previous, which is common, text returns previous and does not allocate.
+// text reads a string. If it equals the argument previous, which is common, text returns previous and does not allocate.
 func (d *decoder) text(previous string) string {
 	if b := d.block(); string(b) != previous {
 		return string(b)

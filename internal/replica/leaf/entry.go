@@ -7,7 +7,7 @@ import "github.com/foxmq/foxmq/internal/util/merkle"
 // Entry records what happened at one index of the stream. The index is not stored, since it follows from the position in the tree.
 type Entry struct {
 	Time  int64   // consensus time, ns since 1970
-	Gaps  int64   // the part of Time that does not count for expiry
+	Gaps  int64   // total length of the cluster's long pauses: the part of Time that does not count for expiry
 	Event [8]byte // start of the ID of the event that carried the transaction
 	Items []Item  // in the order in which they happened
 }
@@ -53,7 +53,7 @@ type Item struct {
 // Erase replaces a message's salt, properties and payload by their hash. The entry's leaf stays the same.
 func (it *Item) Erase() { new(Hasher).Erase(it) }
 
-// Head identifies the tree over the indexes from First to Last. The zero value means that there is no tree.
+// Head identifies the Merkle tree over the indexes from First to Last. The zero value means that there is no tree.
 type Head struct {
 	First, Last uint64
 	Root        merkle.Hash

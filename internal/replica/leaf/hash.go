@@ -16,7 +16,7 @@ type Hasher struct {
 	decoded [1]Item
 }
 
-// Leaf returns the entry's leaf.
+// Leaf returns the entry's hash, which is its leaf in the stream's Merkle tree.
 func (h *Hasher) Leaf(e *Entry) merkle.Hash { return sha256.Sum256(h.leafData(e)) }
 
 // leafData returns the bytes that Leaf hashes; they are valid until the next call. A single item is included directly, which saves a hash
@@ -128,7 +128,8 @@ func (h *Hasher) content(it *Item) (sum merkle.Hash) {
 	return sum
 }
 
-// Digest returns the hash on which members vote. It combines the head with the digest of the rest of their state.
+// Digest returns the hash on which members vote. It combines the head of the stream's Merkle tree with the digest of the rest of the
+// replicated state.
 func (h Head) Digest(state merkle.Hash) merkle.Hash {
 	return sha256.Sum256(append(h.Append([]byte("foxmq stream 1\n")), state[:]...))
 }
@@ -165,7 +166,8 @@ func (t *Tree) Add(e *Entry) {
 	}
 }
 
-// Edge hashes the current batch and returns the tree's right edge. The caller may overwrite the edge.
+// Edge hashes the current batch and returns the tree's right edge: the hashes that are needed to add leaves and to compute the root. The
+// caller may overwrite the edge.
 func (t *Tree) Edge() *merkle.Edge {
 	t.sums = t.contents.Sum(t.sums)
 	for i, at := range t.holes {

@@ -13,7 +13,7 @@ const (
 	Client = "client"
 	Group  = "shared subscription"
 	Bridge = "bridge"
-	Pool   = "pool" // the pool in which a share or quota refused a request
+	Pool   = "pool" // a limited resource, of which a request would have exceeded a user's share or quota
 )
 
 // Owner identifies the recipient of dropped messages, or the sender if there is no recipient. Clients choose these names, so they must be
@@ -53,7 +53,7 @@ type Total struct {
 	Owners []Tally   `json:"owners,omitzero" jsonschema:"the latest owners, the last one first"`
 }
 
-// Tally is one owner's part of a Total. Its count restarts if the owner was pushed out of the list.
+// Tally is one owner's part of a Total. Its count restarts if other owners have displaced it from the list, which holds at most MaxOwners.
 type Tally struct {
 	Owner
 	Count uint64    `json:"count"`
