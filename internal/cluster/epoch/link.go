@@ -12,7 +12,7 @@ import (
 )
 
 // Link proves the transition from one epoch to the next. It holds the seals (signed recovery reports) on the next epoch's first state,
-// sorted by creator. At least a supermajority has signed, and each signer names all members that have not.
+// sorted by creator. At least a supermajority has signed, and each signer lists as excluded all members that have not signed.
 //
 // If the epoch ended because the members changed, the link holds that change instead.
 type Link struct {
@@ -39,7 +39,7 @@ func (l *Link) Round() uint64 {
 	return l.Seals[0].Round
 }
 
-// Next returns the domain of the epoch to which the link leads.
+// Next returns the domain (the hash that binds signatures to one epoch) of the epoch to which the link leads.
 func (l *Link) Next() event.Domain {
 	if l.Change != nil {
 		return l.Change.Next

@@ -15,7 +15,7 @@ import (
 type Notes struct {
 	Links     []Link // from epoch 0 to the current one
 	Forgotten bool   // the member has lost events that it signed in this epoch, and has created none since
-	Sealed    bool   // the member has sealed a state, and must not create events in this epoch any more
+	Sealed    bool   // the member has signed ("sealed") the state that ends this epoch, and must create no more events in it
 	Anew      bool   // the member has sealed an empty state as the start of the current epoch
 	Behind    bool   // the member has missed a change of members, so it cannot catch up from its old data
 }
@@ -23,7 +23,8 @@ type Notes struct {
 // Number returns the number of the current epoch.
 func (n *Notes) Number() uint64 { return uint64(len(n.Links)) }
 
-// Domains returns the domains of all epochs, the current one last. First is the domain of epoch 0.
+// Domains returns the domains of all epochs, the current one last. A domain is the hash that binds signatures to one epoch. The argument
+// first is the domain of epoch 0.
 func (n *Notes) Domains(first event.Domain) []event.Domain {
 	domains := []event.Domain{first}
 	for i := range n.Links {
@@ -32,7 +33,7 @@ func (n *Notes) Domains(first event.Domain) []event.Domain {
 	return domains
 }
 
-// Domain returns the domain of the current epoch. First is the domain of epoch 0.
+// Domain returns the domain of the current epoch. The argument first is the domain of epoch 0.
 func (n *Notes) Domain(first event.Domain) event.Domain {
 	domains := n.Domains(first)
 	return domains[len(domains)-1]

@@ -58,14 +58,14 @@ type Self struct {
 	State                [sha256.Size]byte // digest of the state; zero while the member is still catching up
 }
 
-// New returns the Recovery of the member in slot self, in the epoch with the given domain. Ending tells whether the member has already
-// sealed a state in this epoch. Random is a random value that the member chose when it started.
+// New returns the Recovery of the member in slot self, in the epoch with the given domain. The argument ending tells whether the member has
+// already sealed a state in this epoch. The argument random is a value that the member chose at random when it started.
 func New(self, members int, domain event.Domain, ending bool, random [16]byte) *Recovery {
 	a := &Recovery{
 		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
 		own: event.RecoveryReport{Creator: self, Random: random},
 	}
-	if a.bound == 0 { // no faulty member is tolerated, so all take part and can tell each other which events were lost
+	if a.bound == 0 { // no faulty member is tolerated, so all members take part and can tell each other which events were lost
 		a.bound = members - 1
 	}
 	return a
@@ -150,7 +150,7 @@ func (a *Recovery) seal() {
 // Sealing reports whether this member has sealed a state, or is about to seal one unless a report changes.
 func (a *Recovery) Sealing() bool { return a.agreedSince > 0 }
 
-// reports returns the reports of all members that are not excluded, by ascending slot. Own is this member's report.
+// reports returns the reports of all members that are not excluded, by ascending slot. The argument own is this member's report.
 func (a *Recovery) reports(own *event.RecoveryReport) (stands []event.RecoveryReport) {
 	for member := range a.others {
 		switch {
@@ -298,8 +298,8 @@ func (a *Recovery) Concerned(now int64) bool {
 	return a.own.Waits || forgotten+unsettled > 0 || silent
 }
 
-// Link returns the link to the next epoch if all members have sealed the same state as this member, or else nil. Own is this member's
-// signed report. The result is also nil if the operator has excluded a member since own was signed.
+// Link returns the link to the next epoch if all members have sealed the same state as this member, or else nil. The argument own is this
+// member's signed report. The result is also nil if the operator has excluded a member since that report was signed.
 func (a *Recovery) Link(own *event.RecoveryReport) *Link {
 	l := &Link{Seals: a.reports(own)}
 	if !own.Sealed() || own.Next != a.own.Next || slices.ContainsFunc(l.Seals, func(s event.RecoveryReport) bool { return s.Next != own.Next }) {

@@ -92,11 +92,12 @@ func (id *Identity) SaveIn(dir string) error {
 	return nil
 }
 
-// usageFile is the format of the history file, which lies next to a node's key. It records that the key has signed events, so a node
-// without data can tell whether it is new or has lost its data. A node that runs alone has no such file.
+// usageFile is the format of the key's history file, which lies next to the key and is unrelated to the message history. It records that
+// the key has signed events, so a node without data can tell whether it is new or has lost its data. A node that runs alone has no such
+// file.
 type usageFile struct {
 	Node    int    `toml:"node"`
-	Cluster string `toml:"cluster"`  // hash of the founding book
+	Cluster string `toml:"cluster"`  // hash of the cluster's first address book
 	DataDir string `toml:"data-dir"` // the data directory that the node used
 	Since   string `toml:"since"`
 }

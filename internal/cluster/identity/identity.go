@@ -35,7 +35,7 @@ type Identity struct {
 	Self     int    // this node's member number
 	Alone    bool   // there was no address book at the start
 	DataDir  string // data directory, which need not exist
-	KeyDir   string // directory of the key file, or else the configuration directory; the history file is stored there
+	KeyDir   string // directory of the key file, or else the configuration directory; it also holds HistoryFile
 
 	mu    sync.Mutex
 	chain chain // guarded by mu
@@ -85,7 +85,8 @@ func (id *Identity) Peers() bool {
 	return l.Size() > 1 || l.Find(&id.Key.PublicKey) < 0
 }
 
-// Spare reports whether the cluster can continue without this node, and so can send it a signed state. That needs at least four members.
+// Spare reports whether the cluster can continue without this node, and so can send it a state signed by a supermajority. That needs at
+// least four members.
 func (id *Identity) Spare() bool { return id.lists().last().Size() > 3 }
 
 // Moved reports whether the address book differs from the founding book in addresses or order. The first release of FoxMQ would take such a
@@ -98,7 +99,8 @@ func (id *Identity) Moved() bool {
 // Book returns the address book as it is in the file, or nil.
 func (id *Identity) Book() *addressbook.Book { return id.present.Load() }
 
-// join makes the node a member of the cluster with that founding book. The addresses come from the present book.
+// join makes the node a member of the cluster with that founding book. The addresses come from the argument present, the current address
+// book.
 func (id *Identity) join(founding, present *addressbook.Book, lists chain) error {
 	if err := lists.fits(founding, present); err != nil {
 		return err

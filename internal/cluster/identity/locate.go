@@ -11,8 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 )
 
-// locate finds the node's data directory, and reads the founding book from it. A node without data takes the founding book from the current
-// address book. Such a node is refused if one of its possible data directories does not match the current book.
+// locate finds the node's data directory, and reads the founding book (the address book with which the cluster first started) from it. A
+// node without data takes the founding book from the current address book. Such a node is refused if one of its possible data directories
+// does not match the current book.
 func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	found := examineDirs(cfg, &id.Key.PublicKey, present)
 	if i := slices.IndexFunc(found, func(f finding) bool { return f.belongsTo(&id.Key.PublicKey, present) }); i >= 0 {
@@ -73,8 +74,8 @@ func examineDirs(cfg *Config, key *ecdsa.PublicKey, present *addressbook.Book) (
 	return found
 }
 
-// dataDirs returns the directories that may contain a node's data. If first is the default, data/<number>, the result includes the
-// directories of other numbers, since the order in the address book may have changed.
+// dataDirs returns the directories that may contain a node's data. If the argument first is the default directory, data/<number>, the
+// result includes the directories of other numbers, since the order in the address book may have changed.
 func dataDirs(cfg *Config, first string) []string {
 	dirs := []string{first}
 	if cfg.DataDir != "" {

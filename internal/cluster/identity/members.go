@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// BookOf returns the address book for the list of members l, in the cluster with the given founding book.
+// BookOf returns the address book for the list of members l, in the cluster with the given founding book (its first address book).
 func BookOf(founding *addressbook.Book, l *membership.List) *addressbook.Book {
 	b := &addressbook.Book{Later: &addressbook.Later{Founding: founding, List: l.Number}}
 	for _, m := range l.Members {

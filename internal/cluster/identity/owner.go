@@ -19,7 +19,7 @@ import (
 // owner identifies the cluster and the member that a data directory belongs to, as far as its contents tell.
 type owner struct {
 	founding *addressbook.Book // the book of the cluster for which the events are signed; nil if no known book matches
-	chain    chain             // set by belongs
+	chain    chain             // the cluster's lists of members; set by the method belongs
 	node     int               // the member number, or unknown if the directory has no identity file
 	alone    bool              // the node ran without an address book
 	empty    bool              // there are no events
@@ -83,8 +83,8 @@ func epochsOf(dir string) epoch.Notes {
 	return notes
 }
 
-// signedFor reports whether the directory belongs to the cluster with that founding book: its members have signed an
-// event in it, or the state with which a later epoch began.
+// signedFor reports whether the directory belongs to the cluster that first started with the given address book. It does if that cluster's
+// members have signed an event in the directory, or have signed the state with which a later epoch began.
 func (c *contents) signedFor(founding *addressbook.Book) bool {
 	if len(c.epochs.Links) > 0 {
 		_, err := (&epoch.Notes{}).Follow(c.epochs.Links, founding.Keys(), founding.Domain())

@@ -35,8 +35,8 @@ var ErrUnsupported = errors.New("the cluster is at a higher machine level than t
 // Lifetime is how long a signed promise is valid, in ns of consensus time.
 const Lifetime = int64(time.Minute)
 
-// PromisesSuffice reports whether the promises suffice to raise a cluster of the given size to the level at the consensus time now. The
-// promises must be sorted by creator. Signed verifies a signature; it is called last because it is the slowest check.
+// PromisesSuffice reports whether the promises suffice to raise a cluster of the given size to the level at the given consensus time. The
+// promises must be sorted by creator. The function signed verifies a signature; it is called last because it is the slowest check.
 //
 // A member's promise may be missing only if a supermajority of the members has signed promises that each exclude all missing members. Every
 // member that is not excluded must have signed a promise, because it must support the level.

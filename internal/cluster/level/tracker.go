@@ -10,7 +10,7 @@ import (
 const (
 	// reportLifetime is how long a member's report is valid, in ns of the receiver's clock.
 	reportLifetime = int64(time.Minute)
-	// Agreement is how long an operator's consent to exclude members is valid, in ns of the local clock.
+	// Agreement is how long an operator's consent to upgrade without some members is valid, in ns of the local clock.
 	Agreement = int64(time.Hour)
 )
 
@@ -18,7 +18,7 @@ const (
 type Report struct {
 	Supports uint64        // the highest level that the member supports
 	Next     uint64        // the highest level that all members support, as far as the member knows
-	In       time.Duration // time left until the member signs its promise for Next
+	In       time.Duration // time left until the member signs its binding promise to support the level Next
 	Without  []int         // members that its operator agreed to exclude, ascending
 }
 
@@ -69,9 +69,9 @@ func (r *Tracker) Self(now int64) Report {
 	return s
 }
 
-// update recomputes next and since. If the cluster has not upgraded within Lifetime of this member's first promise, the delay starts again
-// when the last promise has expired. An operator can therefore still downgrade most of the time, even if some member keeps the upgrade from
-// completing.
+// update recomputes the fields next and since. If the cluster has not upgraded within Lifetime of this member's first promise, the delay
+// starts again when the last promise has expired. An operator can therefore still go back to an older release most of the time, even if
+// some member keeps the upgrade from completing.
 func (r *Tracker) update(now int64) {
 	if r.promisedAt > 0 && now-r.promisedAt > Lifetime {
 		r.since, r.promisedAt = now+Lifetime, 0

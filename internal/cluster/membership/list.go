@@ -95,8 +95,9 @@ func (l *List) Digest() event.Domain { return sha256.Sum256(l.Append([]byte("fox
 // ID returns the first bytes of the digest as text. Operators use it to compare lists.
 func (l *List) ID() string { return event.ID(l.Digest()).String() }
 
-// Next returns the list that results if the members with the numbers in leave are removed, and those in join are added. A joining member
-// with the number of a present member replaces it. One with a negative number gets the lowest number that is in neither list.
+// Next returns the list that results if the members with the numbers in the argument leave are removed, and those in the argument join are
+// added. A joining member with the number of a present member replaces it. One with a negative number gets the lowest number that is in
+// neither list.
 func (l *List) Next(leave []int, join []Member) (*List, error) {
 	next := &List{Number: l.Number + 1, Members: slices.Clone(l.Members)}
 	leave = slices.Clone(leave)
@@ -183,8 +184,8 @@ type Change struct {
 	Votes []event.Vote      // by ascending slot in the old list
 }
 
-// End returns the change, without votes, that ends the graph with that domain. The next domain is a hash of the old domain and the state,
-// which includes the hash of the whole stream, so no domain occurs twice.
+// End returns the change, without votes, that ends the graph with that domain (the hash that binds signatures to one graph). The next
+// domain is a hash of the old domain and the state, which includes the hash of the whole stream, so no domain occurs twice.
 func End(domain event.Domain, next *List, round uint64, state [sha256.Size]byte) *Change {
 	b := append([]byte("foxmq change of members\n"), domain[:]...)
 	b = append(binary.BigEndian.AppendUint64(b, round), state[:]...)

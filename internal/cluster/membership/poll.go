@@ -30,7 +30,7 @@ type Approval struct {
 	digest event.Domain // digest of List; cached, so that a faulty member cannot force each transaction to hash a long list
 }
 
-// Ready says that a joining member has the state and follows the graph.
+// Ready says that a joining member has fetched the state and keeps up with the hashgraph.
 type Ready struct {
 	Member int          // the member's number in the proposed list
 	List   event.Domain // digest of the proposed list
@@ -53,7 +53,7 @@ func (p *Poll) Approve(present *List, a Approval, now int64) *Poll {
 	return next.At(now).decide(present, a.List)
 }
 
-// SignReady returns a joining member's signed statement that it has applied the stream up to the consensus time reached.
+// SignReady returns a joining member's signed statement that it has applied the stream up to the given consensus time.
 func SignReady(l *List, key *ecdsa.PrivateKey, reached int64) (*event.LevelPromise, error) {
 	w := &event.LevelPromise{Creator: l.Members[l.Find(&key.PublicKey)].Number, Time: reached}
 	return w, w.Sign(key, l.Digest())
@@ -152,8 +152,9 @@ func (p *Poll) Tallies() (all []Tally) {
 	return all
 }
 
-// Admitted returns the lists whose joining members may read the state and the graph from the member self. If a list is decided, it returns
-// only that list. Otherwise it returns each list that self has approved, or that at least one correct member must have approved.
+// Admitted returns the lists whose joining members may read the state and the graph from this member, whose number is self. If a list is
+// decided, it returns only that list. Otherwise it returns each list that this member has approved, or that has more approvals than there
+// can be faulty members.
 func (p *Poll) Admitted(present *List, self int) (lists []*List) {
 	if p.Decided != nil {
 		return []*List{p.Decided}

@@ -33,7 +33,8 @@ type Proposal struct {
 	WaitsFor   string `json:"waits_for" jsonschema:"what has to happen before it is in force, in words"`
 }
 
-// Status describes the poll. NotSwitched holds the slots of the members that have not yet switched to the present list.
+// Status describes the poll. The argument notSwitched holds the slots (indexes in the present list) of the members that have not yet
+// switched to the present list.
 func (p *Poll) Status(present *List, notSwitched []int) Status {
 	s := Status{Number: present.Number, Members: Numbers(present.Members)}
 	if s.Number > 1 {
