@@ -44,8 +44,9 @@ func (s *Store) Resume(m *replica.Machine) {
 	s.advance(m, s.cfg.Held(m))
 }
 
-// dropIfOtherStream removes all segments before an index if the Merkle tree over their entries does not end in the given edge. That happens
-// when the cluster was restored to an earlier state and has used the same indexes again. The caller holds disk.
+// dropIfOtherStream removes all segments before an index if the Merkle tree over their entries does not end in the given edge (the hashes
+// along the tree's right side). That happens when the cluster was restored to an earlier state and has used the same indexes again. The
+// caller holds s.disk.
 func (s *Store) dropIfOtherStream(index uint64, edge merkle.Edge) {
 	s.mu.Lock()
 	i := s.search(index - 1)

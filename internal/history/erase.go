@@ -22,7 +22,8 @@ func Erasure(p MessageID) *replica.Put {
 	return &replica.Put{Key: fmt.Sprintf(erasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
 }
 
-// noteErasure checks whether a key-value pair of the state is an erasure, and if so schedules it for Run.
+// noteErasure checks whether a key-value pair of the state is an erasure, and if so schedules the removal of the payload from the disk,
+// which Run does.
 func (s *Store) noteErasure(e *replica.KeyValue) {
 	if !strings.HasPrefix(e.Key, erasureSpace) || len(e.Value) == 0 {
 		return

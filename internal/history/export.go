@@ -21,8 +21,8 @@ type Export struct {
 	all   *Settings // nil if only the bridges' backlog is exported
 }
 
-// Export begins an export of the bridges' backlog or, if all is not nil, of the whole history. The current backlog stays on the disk until
-// Close, even if the bridges send it meanwhile. Only one export may be open at a time.
+// Export begins an export of the bridges' backlog (the entries that they have yet to send) or, if the argument all is not nil, of the whole
+// history. The current backlog stays on the disk until Close, even if the bridges send it meanwhile. Only one export may be open at a time.
 func (s *Store) Export(all *Settings) *Export {
 	s.exported.Store(s.held.Load())
 	return &Export{s, all}
@@ -99,7 +99,7 @@ func (o *Outline) Add(key, value []byte) {
 	}
 }
 
-// Machine returns the state machine for Export.Write and NewRestore. Members is the number of the cluster's founding members.
+// Machine returns the state machine for Export.Write and NewRestore. The argument members is the number of the cluster's founding members.
 func (o *Outline) Machine(members int) (*replica.Machine, error) {
 	return replica.Load(members, replica.DefaultLimits, func(yield func(key, value []byte) bool) {
 		for _, r := range o.records {

@@ -63,7 +63,8 @@ func (s *Store) scan() {
 	slices.Reverse(s.segments)
 }
 
-// write writes the file of a segment that no other goroutine uses, and removes the segment's previous file. The caller holds disk.
+// write writes the file of a segment that no other goroutine uses, and removes the segment's previous file. The caller holds the mutex
+// s.disk.
 func (s *Store) write(g *segment) error {
 	err := os.MkdirAll(s.cfg.Dir, 0o700)
 	if err == nil {
@@ -141,7 +142,7 @@ func (s *Store) load(index uint64) (*segment, error) {
 	}
 }
 
-// drop removes a sealed segment with its file, and reports whether it was there. The caller holds disk.
+// drop removes a sealed (no longer appended to) segment with its file, and reports whether it was there. The caller holds s.disk.
 func (s *Store) drop(g *segment) bool {
 	s.mu.Lock()
 	found := s.remove(g)
@@ -152,7 +153,7 @@ func (s *Store) drop(g *segment) bool {
 	return found
 }
 
-// dropDamaged removes a segment that cannot be used, and logs the error. The caller holds disk.
+// dropDamaged removes a segment that cannot be used, and logs the error. The caller holds s.disk.
 func (s *Store) dropDamaged(g *segment, err error) {
 	if s.drop(g) {
 		s.cfg.Log.Warn("segment of the history is unusable; removed it", zap.Uint64("first", g.first), zap.Uint64("last", g.last), zap.Error(err))

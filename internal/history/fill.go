@@ -24,8 +24,9 @@ const (
 
 // Filler fetches the segments that a Store lacks from the other members, and answers their requests.
 //
-// A gap is filled from its newest index backwards. This node's own state gives the Merkle tree's edge after the gap. If hashing a fetched
-// segment results in that edge, its entries and the edge before it are proven. That earlier edge then proves the next older segment.
+// A gap is filled from its newest index backwards. This node's own state gives the Merkle tree's edge (the hashes along its right side)
+// after the gap. If hashing a fetched segment results in that edge, its entries and the edge before it are proven. That earlier edge then
+// proves the next older segment.
 type Filler struct {
 	store    *Store
 	members  *rpc.Members
@@ -123,7 +124,7 @@ func (s *Store) postpone(gap Range, g *segment, err error) {
 	}
 }
 
-// fill fetches the newest segment of a gap. Above is the segment that follows the gap.
+// fill fetches the newest segment of a gap. The argument above is the segment that follows the gap.
 func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 	if err := f.store.read(above); err != nil {
 		_, _ = f.store.load(above.first) // load removes the segment if it is damaged

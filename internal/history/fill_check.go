@@ -15,7 +15,7 @@ var errWithheld = errors.New("it lacks payloads that this node keeps")
 // answers collects the segments that members have sent for the end of a gap.
 type answers struct {
 	gap    Range
-	edge   merkle.Edge // the Merkle tree's edge after the gap
+	edge   merkle.Edge // the hashes along the Merkle tree's right side (its edge) after the gap
 	enough int         // any group of this many members includes at least one correct member
 
 	unproven []*segment // segments that are older than the Merkle tree; they are accepted if enough members send the same
@@ -78,8 +78,8 @@ func (o *answers) prove(g *segment) (first uint64, err error) {
 	return first, nil
 }
 
-// recompute computes the tree's edge after the segment, starting from the stored edge before the index from. It does not trust later stored
-// edges.
+// recompute computes the tree's edge after the segment, starting from the stored edge before the given index. It does not trust later
+// stored edges.
 func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 	edge, err := g.tree(from, nil)
 	if err != nil {
@@ -125,7 +125,7 @@ func (o *answers) agree(segments []*segment, same func(*segment) bool) bool {
 	return count >= o.enough
 }
 
-// needed reports for each topic in a segment, starting at the index from, whether this node stores the topic's payloads.
+// needed reports for each topic in a segment, starting at the given index, whether this node stores the topic's payloads.
 func (f *Filler) needed(g *segment, from uint64) (map[string]bool, error) {
 	needed := map[string]bool{}
 	var doubtful []string

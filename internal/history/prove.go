@@ -12,7 +12,7 @@ import (
 // ErrNoTree means that an index was ordered before the stream had a Merkle tree.
 var ErrNoTree = errors.New("the index was ordered before the cluster reached machine level 6")
 
-// Prove returns the Merkle audit path of an index in the tree that ends with the index last.
+// Prove returns the Merkle audit path of an index in the tree whose last leaf has the index given as last.
 func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 	g, err := s.load(index)
 	if err != nil {
@@ -32,7 +32,7 @@ func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 type prover struct {
 	store   *Store
 	first   uint64        // the index of the tree's first leaf
-	edges   []merkle.Edge // known edges; they supply the hashes of subtrees whose entries are no longer stored
+	edges   []merkle.Edge // known right sides (edges) of the tree; they give the hashes of subtrees no longer stored
 	known   map[merkle.Node]merkle.Hash
 	segment *segment // the segment that was loaded last
 	err     error
@@ -89,7 +89,7 @@ func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
 	return t.next - 1 - (t.edge.Size - edge.Size), edge
 }
 
-// prove returns a copy of the provable part of a segment from the given index on, or nil. Edit may erase messages in the copy.
+// prove returns a copy of the provable part of a segment from the given index on, or nil. The function edit may erase messages in the copy.
 func (t *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Item)) *segment {
 	last, edge := t.reach(g.last)
 	if from = max(from, g.first); from > last || g.inTree() != (edge.Size > 0) {

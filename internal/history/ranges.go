@@ -34,7 +34,7 @@ func (s *Store) Ranges() []Range {
 	return all
 }
 
-// Has reports whether this node has everything from the index up to Last.
+// Has reports whether this node has every entry from the given index up to the last applied one (Store.Last).
 func (s *Store) Has(from uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,7 +60,7 @@ func (s *Store) Bytes(from uint64) (bytes int64) {
 // Outgrows reports whether the segment that contains the index and all later segments take more than a quarter of Config.Size.
 func (s *Store) Outgrows(index uint64) bool { return s.cfg.Size > 0 && s.Bytes(index) > s.cfg.Size/4 }
 
-// Within returns the lowest index for which Bytes does not exceed the given size.
+// Within returns the lowest index such that its segment and all later ones together do not exceed the given size.
 func (s *Store) Within(bytes int64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

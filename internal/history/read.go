@@ -19,7 +19,7 @@ type Reader struct {
 
 	store *Store
 	next  uint64
-	at    *scanner // positioned before next; nil: no segment is loaded
+	at    *scanner // positioned at the index next; nil: no segment is loaded
 	entry leaf.Entry
 }
 

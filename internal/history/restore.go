@@ -34,8 +34,8 @@ type Restore struct {
 	contents Contents
 }
 
-// NewRestore begins to build the history for a restored state in dir. Old is the directory of the previous history, which is not changed.
-// If both are empty strings, the Restore only verifies an export.
+// NewRestore begins to build the history for a restored state in dir. The argument old is the directory of the previous history, which is
+// not changed. If both are empty strings, the Restore only verifies an export.
 func NewRestore(m *replica.Machine, old, dir string) *Restore {
 	r := &Restore{machine: m, verifier: newVerifier(m), new: Open(Config{Dir: dir})}
 	if old != "" {
@@ -193,8 +193,8 @@ func (r *Restore) Finish() (*Contents, error) {
 	return c, err
 }
 
-// Record creates a store in dir with the settings of the history in old, and calls replay to fill it. It is used after a node was killed:
-// the newest entries are then missing from the history files, and a replay of the node's log recovers them.
+// Record creates a store in dir with the settings of the history in the directory old, and calls the function replay to fill it. It is used
+// after a node was killed: the newest entries are then missing from the history files, and a replay of the node's log recovers them.
 func Record(old, dir string, replay func(*Store) error) error {
 	settings, _ := LoadSettings(old) // unreadable settings are ignored, as when a node starts
 	s := settings.open(dir)
@@ -210,7 +210,7 @@ func Record(old, dir string, replay func(*Store) error) error {
 type Contents struct {
 	Index   uint64           // the state's last index
 	Bridges *replica.Bridges // the state's bridges
-	Whole   bool             // the export was of the whole history, not only of the backlog
+	Whole   bool             // the export was of the whole history, not only of what bridges had yet to send
 	Ranges  []Range          // ascending
 	Dropped []Range          // ranges that were on the disk, but are newer than the state or could not be proven
 	Erased  []uint64         // ascending indexes with a payload that was erased on the disk, but not in the state

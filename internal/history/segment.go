@@ -26,7 +26,7 @@ var errMalformed = errors.New("malformed segment")
 // segment holds the entries of consecutive indexes. Its data is append-only, so a copy of the struct is a consistent snapshot.
 type segment struct {
 	first, last  uint64
-	after, until int64  // no earlier entry has a consensus time above after, and no entry of this segment has one above until
+	after, until int64  // upper bounds on consensus time: of all earlier entries (after), and of this segment's (until)
 	data         []byte // nil: the data is only in the file
 	size         int64  // bytes on the disk
 	file         string // name of the file that holds the data, or the part that was written so far; "" if there is none
@@ -121,8 +121,8 @@ func (c *scanner) next(e *leaf.Entry) bool {
 	return c.err == nil
 }
 
-// tree returns the tree's edge before an index, which may be at most last + 1. If seen is not nil, it is called with each hash that is
-// computed.
+// tree returns the tree's edge before an index, which may be at most last + 1. If the function seen is not nil, it is called with each hash
+// that is computed.
 func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge merkle.Edge, err error) {
 	c := g.seek(g.first + (max(index-g.first, 1)-1)/stride*stride)
 	if c.err == nil {
@@ -146,7 +146,8 @@ func (c *scanner) extend(edge *merkle.Edge, index uint64, seen func(merkle.Node,
 	}
 }
 
-// rebuild returns a new segment with a range of the entries. It calls edit for each entry first. All edges except the first are recomputed.
+// rebuild returns a new segment with a range of the entries. It calls the function edit for each entry first. All edges except the first
+// are recomputed.
 func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*segment, error) {
 	edge, err := g.tree(r.First, nil)
 	if err != nil {

@@ -67,7 +67,7 @@ type Store struct {
 	work  pace.Signal        // there is something to write
 	syncs chan chan struct{} // requests of Sync
 	last  atomic.Uint64      // the last index that was applied
-	held  atomic.Uint64      // the result of Config.Held at the index last
+	held  atomic.Uint64      // the result of Config.Held after the last applied transaction
 
 	erasures atomic.Bool // true if the map erased is not empty
 
@@ -86,12 +86,12 @@ type Store struct {
 	resumed  bool
 	segments []*segment // ascending; only the open one may be empty
 	open     *segment   // the last segment, to which Append adds; nil while nothing is recorded
-	unsaved  []*segment // sealed segments that are not on the disk yet
+	unsaved  []*segment // sealed (closed for appending) segments that are not on the disk yet
 	cached   *segment   // the segment that was saved last; its data stays in memory for readers of recent entries
 	sealed   int64      // total size of all segments except the open one
 	floor    uint64     // the highest index that was removed because of a limit
 	diskLow  bool       // the disk is nearly full
-	fetches  bool       // there is a Filler
+	fetches  bool       // a Filler fetches missing segments from other members
 	erased   map[MessageID]bool
 	erasing  []uint64      // indexes whose segments may still have erased payloads
 	changed  chan struct{} // closed at the next change; nil: nobody waits

@@ -16,7 +16,8 @@ const (
 	holdTicks = 5
 )
 
-// onTick records the bridges' current position, and seals the open segment if it spans 1/segmentsPerLimit of the limit on age.
+// onTick records the bridges' current position, and seals (closes for appending) the open segment if its entries span 1/segmentsPerLimit
+// of Config.Age.
 func (s *Store) onTick() {
 	s.disk.Lock()
 	defer s.disk.Unlock()
@@ -29,7 +30,7 @@ func (s *Store) onTick() {
 	}
 }
 
-// firstHeld returns the first index that is kept for bridges, or for an export of their backlog. The caller holds disk.
+// firstHeld returns the first index that is kept for bridges, or for an export of their backlog. The caller holds s.disk.
 func (s *Store) firstHeld() uint64 {
 	first := uint64(math.MaxUint64)
 	for _, held := range append(s.holds[:], s.held.Load(), s.exported.Load()) {
@@ -40,7 +41,7 @@ func (s *Store) firstHeld() uint64 {
 	return first
 }
 
-// trim removes the oldest segments while a limit is exceeded. The caller holds disk.
+// trim removes the oldest segments while a limit is exceeded. The caller holds s.disk.
 func (s *Store) trim() {
 	if s.idle() {
 		return
@@ -69,7 +70,7 @@ func (s *Store) idle() bool {
 	return !s.resumed || len(s.segments) == 0
 }
 
-// nextToRemove returns the oldest segment if a limit requires its removal, or else nil. The caller holds disk.
+// nextToRemove returns the oldest segment if a limit requires its removal, or else nil. The caller holds s.disk.
 func (s *Store) nextToRemove(free int64) *segment {
 	s.mu.Lock()
 	defer s.mu.Unlock()

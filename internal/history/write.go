@@ -53,7 +53,7 @@ func (s *Store) Sync(ctx context.Context) {
 	}
 }
 
-// flush writes the sealed segments. If all is true, it also writes the open one.
+// flush writes the sealed segments, which are closed for appending. If the argument all is true, it also writes the open one.
 func (s *Store) flush(all bool) {
 	s.erase()
 	s.disk.Lock()
@@ -69,7 +69,7 @@ func (s *Store) flush(all bool) {
 	}
 }
 
-// save writes a segment unless it was removed. It returns false if the write fails. The caller holds disk.
+// save writes a segment unless it was removed. It returns false if the write fails. The caller holds s.disk.
 func (s *Store) save(g *segment) bool {
 	s.mu.Lock()
 	snapshot, open := *g, g == s.open
@@ -92,7 +92,7 @@ func (s *Store) save(g *segment) bool {
 	return true
 }
 
-// rewrite replaces a sealed segment by an edited copy that ends at last. The caller holds disk.
+// rewrite replaces a sealed segment by an edited copy that ends at the index given as last. The caller holds s.disk.
 func (s *Store) rewrite(g *segment, last uint64, edit func(uint64, *leaf.Entry)) error {
 	s.mu.Lock()
 	old := *g

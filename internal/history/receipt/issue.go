@@ -19,7 +19,7 @@ import (
 type Cluster interface {
 	// Reach waits until the node has applied the index. It fails if the cluster has not ordered that index yet.
 	Reach(ctx context.Context, index uint64) error
-	// Certify waits for a certificate whose tree ends at the index or later.
+	// Certify waits for the votes of a supermajority on a Merkle tree of the stream that ends at the index or later.
 	Certify(ctx context.Context, index uint64) (*Certificate, error)
 }
 
@@ -57,7 +57,7 @@ func NewIssuer(c Cluster, h History) *Issuer {
 	return &Issuer{cluster: c, history: h, requests: semaphore.NewWeighted(maxRequests)}
 }
 
-// Issue returns an encoded receipt, unless permit returns an error for the message.
+// Issue returns an encoded receipt, unless the function permit returns an error for the message.
 func (s *Issuer) Issue(ctx context.Context, q Request, permit func(*leaf.Item) error) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, issueWithin)
 	defer cancel()
@@ -97,7 +97,7 @@ func (s *Issuer) issue(ctx context.Context, q Request, permit func(*leaf.Item) e
 	return s.complete(r)
 }
 
-// find returns a receipt with the message and its path within its entry, but without the path to the root of the stream.
+// find returns a receipt with the message and its Merkle path within its entry, but without the path to the root of the stream.
 func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	s.working.Lock()
 	defer s.working.Unlock()

@@ -40,7 +40,7 @@ type Certificate struct {
 	Links  []Link       // the changes of members from the founding list to the list that voted
 }
 
-// Link is a change of members, with the domain under which the old members voted for it.
+// Link is a change of members, with the domain (the hash that binds signatures to one hashgraph) under which the old members voted for it.
 type Link struct {
 	Domain event.Domain
 	Change *membership.Change

@@ -50,7 +50,8 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The keys of former members may have been stolen. So at least one signer must be a correct member of the trusted list.
+	// The keys of former members may have been stolen. So at least one signer must be a correct member of the trusted list, the one in the
+	// address book.
 	if list.Number < trusted.Number && len(signers.Members)-len(signers.Without(trusted)) <= trusted.Size().Faulty() {
 		return nil, hint.With(fmt.Errorf("list %d signed the receipt, and too few of the signers are still in list %d", list.Number, trusted.Number),
 			"get a new receipt, or use the address book of list %d if you still trust its keys", list.Number)
@@ -58,7 +59,7 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	return &Proven{r, list, membership.Numbers(signers.Members)}, nil
 }
 
-// included reports whether the paths lead from the message to the root in the head.
+// included reports whether the receipt's Merkle paths lead from the message to the root hash that the members voted on.
 func (r *Receipt) included() bool {
 	var h leaf.Hasher
 	items, ok := merkle.RootFromPath(h.Item(r.Message()), r.Item, r.Items, r.ItemPath)
@@ -73,8 +74,8 @@ func (r *Receipt) included() bool {
 	return ok && root == r.Head.Root
 }
 
-// follow applies the links to the founding list, and returns the resulting list. If a link leads to a list with the same number as the
-// trusted list, the two lists must have the same members.
+// follow applies the certificate's changes of members (links) to the cluster's first list of members, and returns the resulting list. If a
+// link leads to a list with the same number as the trusted list, the two lists must have the same members.
 func (c *Certificate) follow(list, trusted *membership.List) (*membership.List, error) {
 	same := func(a, b membership.Member) bool { return a.Number == b.Number && a.Key.Equal(b.Key) }
 	for _, l := range c.Links {
