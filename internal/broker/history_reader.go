@@ -252,7 +252,7 @@ func (h *historyReader) scan() {
 			case !item.Erased:
 				p.Message = history.Message(item)
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
-			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // no operator erased it: earlier settings left it out
+			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // not erased, but left out by earlier settings
 				h.failed = &history.GapError{From: index, Next: index + 1}
 			}
 		}
