@@ -27,8 +27,8 @@ const (
 	// Claim makes the submitter the owner, if the bridge has none. Index is the first index in the submitter's history; it must not be
 	// above the bridge's position.
 	Claim BridgeAction = iota
-	// Advance moves the position forward to Index, if the submitter owns the bridge. It also shows the other nodes that the owner is still
-	// active.
+	// Advance moves the position forward to Index, if the submitter owns the bridge. It also renews the lease: the time for which
+	// the owner may go on working.
 	Advance
 	// Yield works like Advance, and then leaves the bridge without an owner.
 	Yield
