@@ -34,10 +34,11 @@ func (t *Transport) accept(ctx context.Context, listener *quic.Listener) error {
 	}
 }
 
-// handleIncoming exchanges hellos on a connection that a peer opened, and offers the link to that peer.
+// handleIncoming exchanges hellos on a connection that a peer opened, and passes the resulting link to peer.offer, which keeps or
+// closes it.
 func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 	p, err := t.identify(conn.ConnectionState().TLS)
-	if err != nil { // the roster has changed since the handshake
+	if err != nil { // the list of allowed peers has changed since the handshake
 		_ = conn.CloseWithError(codeRefused, "unknown key")
 		return
 	}
@@ -50,7 +51,7 @@ func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 	if stray, ok := errors.AsType[*otherBookError](err); ok {
 		err = p.compareBooks(conn, stray)
 	} else if errors.Is(err, errRefused) {
-		// The peer needs the answer to see what does not match. A close might arrive before it, so the peer closes.
+		// The peer needs this node's hello to see what does not match. A close might overtake the hello, so closing is left to the peer.
 		t.linger(conn)
 	}
 	_ = conn.CloseWithError(p.closeReason(err))

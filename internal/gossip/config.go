@@ -31,8 +31,8 @@ type Handler interface {
 	Disconnected(peer int)
 }
 
-// Questions answers the requests of package rpc. They are more frequent than others, so the transport leaves it to Questions to limit
-// their rate. Only members may send them, and Serve is given the member number.
+// Questions answers the requests of package rpc. They are more frequent than other requests, so the transport leaves it to Questions to
+// limit their rate. Only members may send them, and Serve is given the member number.
 type Questions interface {
 	Server
 	// Takes reports whether a request is such a question.
@@ -51,12 +51,12 @@ type Server interface {
 // Config configures a Transport. It needs Key, one of Listen and Conn, and Cluster or Book. Book, Self, Handler and Server make up
 // the first [Roster]. Without a Book there are no peers until [Transport.SetRoster] is called.
 type Config struct {
-	// Cluster is the founding address book; nil means Book. Its hash names the cluster, and a member's index in it is the member's
-	// number. Book has the same members in the same order, at their current addresses; see [Transport.Move].
+	// Cluster is the address book that the cluster was founded with; nil means Book. Its hash names the cluster, and a member's index
+	// in it is the member's number. Book has the same members in the same order, at their current addresses; see [Transport.Move].
 	Cluster, Book *addressbook.Book
 
-	// Empty means that this node's data directory has no event. Cluster is then only a guess: if peers disagree with it, Run asks
-	// them and may end with a [FoundedError]. Holds reports whether this node has events by now; if it is nil, Empty decides.
+	// Empty means that this node's data directory has no event. Cluster is then only a guess: if peers disagree with it, Run asks them
+	// for theirs and may end with a [FoundedError]. Holds reports whether this node has events by now; if it is nil, Empty decides.
 	Empty bool
 	Holds func() bool
 	// Absent returns the members that have not yet reported over this transport that they have no events. If it is nil, all

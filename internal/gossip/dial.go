@@ -18,8 +18,8 @@ import (
 
 // dial opens a connection to the peer whenever there is none, until the context ends.
 //
-// Both sides dial. This node waits longer if the peer sorts first (rank < 0), so that they seldom connect at the same time. If they do,
-// link.beats decides.
+// Both sides dial. This node waits longer if the peer comes first in the order of members (rank < 0), so that they seldom connect at
+// the same time. If they do, link.beats decides which connection is kept.
 func (p *peer) dial(ctx context.Context) {
 	b := pace.Backoff{Min: p.t.cfg.MinBackoff, Max: p.t.cfg.MaxBackoff, Jitter: 0.5}
 	pause := time.Duration(0)
@@ -128,7 +128,7 @@ func (p *peer) sendHello(conn *quic.Conn) (*link, error) {
 	}, nil
 }
 
-// noCommonProtocol is the error of an acceptor that does not know the ALPN name: the TLS alert no_application_protocol
+// noCommonProtocol is the error of a listening node that does not know the ALPN name: the TLS alert no_application_protocol
 // (RFC 7301 §3.2) as QUIC reports it.
 const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
 

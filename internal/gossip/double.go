@@ -23,15 +23,15 @@ import (
 // process is called a double. To find it, each node dials its own address in the address book now and then. If the node itself or
 // nobody answers there, it can still learn of a double from its peers, whose connections alternate between the two processes.
 
-// A node dials its own address every doubleCheck. If it has reached itself there, it waits homeCheck instead: the double will then
-// find this node.
+// A node dials its own address every doubleCheck. If it has reached itself there, it waits homeCheck instead: a double that dials the
+// same address then reaches this node, and is noticed that way.
 const (
 	doubleCheck = 30 * time.Second
 	homeCheck   = 5 * time.Minute
 )
 
-// This many signs of a double are ignored, because connections can cross when a node restarts, or two nodes dial each other at
-// the same time.
+// Replaced connections are a sign of a double. Up to this burst and rate they are ignored, because connections can cross when a node
+// restarts, or two nodes dial each other at the same time.
 const (
 	chanceBurst     = 2
 	chancePerSecond = 1.0 / 60
@@ -122,7 +122,7 @@ func (t *Transport) visitHome(ctx context.Context) (self bool) {
 	default:
 	}
 	if err == nil {
-		t.linger(conn) // lets the other side see this node's key, too
+		t.linger(conn) // lets the other side see this node's key before the close
 		_ = conn.CloseWithError(codeStopping, "no hello")
 	}
 	return self
@@ -166,7 +166,7 @@ func doubleAddr(reason string) string {
 	return ""
 }
 
-// isReplaced reports whether the peer has replaced its current link more often than chance explains.
+// isReplaced reports whether the peer has closed its link to this node in favour of another one more often than restarts explain.
 func (p *peer) isReplaced(l *link) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -25,8 +25,8 @@ const (
 	admissionPerSecond = 100
 )
 
-// Each member's address has a reserve, which is used when strangers have exhausted the general limit. It allows three open
-// connections: the one in use, its replacement, and one that only the member has given up so far.
+// Some connections are reserved for each member's address. This reserve is used when unknown hosts have exhausted the general limit. It
+// allows three open connections: the one in use, its replacement, and one that the member has abandoned without this node noticing yet.
 const (
 	reservedBurst     = 10
 	reservedPerSecond = 1

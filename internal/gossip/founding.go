@@ -18,12 +18,12 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// The hash of the founding address book identifies a cluster. A node without data whose address book was edited cannot know that
-// hash, so its peers take it for a member of another cluster. Before they close the connection, the node asks them for the founding
-// book.
+// A cluster is identified by the hash of its founding book: the address book that it was founded with. A node without data whose
+// address book was edited cannot know that hash, so its peers take it for a member of another cluster. Before they close the
+// connection, the node asks them for the founding book.
 
-// FoundedError ends Run when peers have told an Empty node what its cluster is. The node must restart as a member of
-// that cluster, possibly with another number.
+// FoundedError ends Run when peers have told a node without data (Config.Empty) which cluster it belongs to. The node must restart as a
+// member of that cluster, possibly with another member number.
 type FoundedError struct {
 	Book *addressbook.Book // founding book; it has the keys of Config.Book
 }
@@ -85,7 +85,7 @@ func (p *peer) compareBooks(conn *quic.Conn, other *otherBookError) error {
 	return other
 }
 
-// mayBeAsked reports whether the peer may be asked now, and counts it.
+// mayBeAsked reports whether the rate limit allows asking the peer for its founding book now, and counts the request.
 func (p *peer) mayBeAsked() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,7 +93,7 @@ func (p *peer) mayBeAsked() bool {
 	return !now.Before(p.blockedUntil) && p.questions.AllowN(now, 1)
 }
 
-// serveFoundingBook answers the peer's question, if it asks one.
+// serveFoundingBook sends the peer this node's founding book, if the peer asks for it.
 func (p *peer) serveFoundingBook(conn *quic.Conn) {
 	stream, err := conn.AcceptStream(conn.Context())
 	if err != nil || !p.mayAsk(conn) {
@@ -222,7 +222,7 @@ func (f *bookAnswers) add(member int, w bookAnswer) (holders int) {
 }
 
 // count returns how many of the members have named the book, how many of those have events, and how many have events under another
-// book. complete is true if members is not empty and all of them have answered.
+// book. The result complete is true if the slice members is not empty and all in it have answered.
 func (f *bookAnswers) count(members []int, book [sha256.Size]byte) (same, holders, others int, complete bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

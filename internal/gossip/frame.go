@@ -58,8 +58,8 @@ func endFrame(frame []byte) []byte {
 	return frame
 }
 
-// Messages of later epochs than the first begin with epochMark, which no other message does, and the epoch's number. So
-// nodes in different epochs do not mistake each other's events for forgeries.
+// An epoch is one hashgraph; a recovery or a change of members begins the next. After the first epoch, messages begin with epochMark,
+// which no other message does, and the epoch's number. So nodes in different epochs do not mistake each other's events for forgeries.
 const epochMark = 8
 
 // epochSize is the maximum length of what appendEpoch appends.

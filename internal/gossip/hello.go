@@ -22,10 +22,10 @@ const helloSize = 1 + 2 + 32 + 8 + 8
 // hello is the first frame of each side. The dialler sends first; the answer repeats the dialler's generation.
 type hello struct {
 	version    byte
-	member     uint16   // sender's number in the founding book, or newcomer
-	book       [32]byte // hash of the founding book
+	member     uint16   // sender's number in the cluster's first address book, or the constant newcomer
+	book       [32]byte // hash of that address book
 	instance   uint64   // random ID of the sender's process
-	generation uint64   // higher than that of any earlier connection of the dialler with this peer
+	generation uint64   // counter that the dialler raises for each new connection with this peer
 }
 
 func (h *hello) append(dst []byte) []byte {
@@ -82,8 +82,8 @@ func (p *peer) check(theirs hello, conn *quic.Conn) error {
 	return nil
 }
 
-// refuseBook refuses a peer that seems to be of another cluster. With foxmq-gossip/3 the two may still find out that it is the same
-// cluster.
+// refuseBook refuses a peer that seems to be of another cluster. With the protocol foxmq-gossip/3, a node without data can then ask the
+// other for the cluster's first address book, and adopt it (founding.go).
 func (p *peer) refuseBook(book [sha256.Size]byte, conn *quic.Conn) error {
 	fields := []zap.Field{
 		zap.Stringer("remote_addr", conn.RemoteAddr()), zap.String("address_book", p.t.bookHex),

@@ -29,8 +29,8 @@ type link struct {
 
 	protocol   int    // version of foxmq-gossip: 2 or 3
 	instance   uint64 // identifies the peer's process
-	generation uint64 // the generation in the dialler's hello
-	dialler    int    // rank of the side that dialled: 0 for this node
+	generation uint64 // the dialler's connection counter, from its hello
+	dialler    int    // who dialled: 0 for this node, else the peer's Transport.rank
 }
 
 // beats reports whether l replaces the connection old with the same peer. Both ends come to the same result, in whatever
@@ -39,7 +39,7 @@ type link struct {
 //   - A peer that has restarted does not know its old connections: its new one wins.
 //   - A dialler dials only when it has no connection or has lost it, and raises the generation: the higher one wins,
 //     even if the other end has not noticed the loss.
-//   - If both dial at the same time, with the same generation, the lower member's connection wins.
+//   - If both dial at the same time, with the same generation, the one with the lower member number wins.
 func (l *link) beats(old *link) bool {
 	switch {
 	case l.instance != old.instance:
@@ -81,8 +81,8 @@ func closedWith(err error, code quic.ApplicationErrorCode) bool {
 	return errors.As(err, &closed) && closed.Remote && closed.ErrorCode == code
 }
 
-// localRTT bounds the shortest round trip to a peer on the same computer. The address alone is not enough: behind a tunnel, a
-// distant peer has a local address too.
+// localRTT is the limit on a peer's shortest round trip for it to count as running on the same computer. The address alone is not
+// enough: behind a tunnel, a distant peer has a local address too.
 const localRTT = 2 * time.Millisecond
 
 // Local reports whether the peer is connected and runs on the same computer.

@@ -20,7 +20,7 @@ const (
 	directSize = 2 << 10
 )
 
-// ending is how a link ended, for the dialler.
+// ending is how a link ended. peer.dial chooses its next pause by it.
 type ending int
 
 const (
@@ -62,7 +62,7 @@ func (p *peer) useLink() {
 	p.lost <- how
 }
 
-// begin makes the current link the one that push uses.
+// begin makes the current link the one that peer.push queues messages for.
 func (p *peer) begin() (*link, *queue) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

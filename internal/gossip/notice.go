@@ -15,7 +15,7 @@ const (
 	noticePerSecond = 1.0 / 60
 )
 
-// notice limits how often one kind of log line about one peer, or about strangers, is written.
+// notice limits how often one kind of log line about one peer, or about unknown hosts, is written.
 type notice struct {
 	mu         sync.Mutex
 	rate       *rate.Limiter // nil before the first line; guarded by mu

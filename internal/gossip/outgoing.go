@@ -16,7 +16,7 @@ type outgoing struct {
 	size    int // upper bound of the frame's length
 
 	once  sync.Once
-	frame []byte // the encoded message; once sets it
+	frame []byte // the encoded message; set within once.Do
 }
 
 func newOutgoing(m *event.Message, epoch uint64) *outgoing {
@@ -108,8 +108,8 @@ func (q *queue) push(o *outgoing) (dropped int) {
 	return 0
 }
 
-// take moves messages from the front of the queue to dst: the first, and more while their total size is at most limit.
-// If some are left, ready is signalled again. The caller goes on until it gets none.
+// take moves messages from the front of the queue to dst: the first, and more while their total size is at most limit bytes.
+// If some are left, q.ready is signalled again. The caller must call take until it returns no message.
 func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -25,19 +25,19 @@ type peer struct {
 	role      atomic.Pointer[role]
 	cancel    context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.rosterMu
 	handlerMu sync.Mutex         // held while the handler's Connected or Disconnected is called
-	announced *role              // the role with which Connected was last called; guarded by handlerMu
+	announced *role              // the roster and index for which Connected was last called; guarded by handlerMu
 
 	location atomic.Pointer[location]
 	moved    pace.Signal // wakes dial when the location has changed
 
 	wake    pace.Signal   // wakes serve when there is a new link
 	lost    chan ending   // tells dial how the last link ended
-	serving chan struct{} // capacity 1: reserved for the peer's first concurrent request
+	serving chan struct{} // capacity 1: a token with which one request of this peer can always be served
 
 	mu           sync.Mutex
 	link         *link         // the connection that is in use, or about to be; guarded by mu
 	queue        *queue        // messages to send on the link in use, or nil; guarded by mu
-	generation   uint64        // the highest generation of any link; guarded by mu
+	generation   uint64        // the highest connection counter (hello.generation) of any link; guarded by mu
 	arrivals     *rate.Limiter // limits new links; guarded by mu
 	asks         pace.Meter    // limits requests; unlike a Limiter, it can refund one; guarded by mu
 	questions    *rate.Limiter // limits how often the peer is asked for the founding book; guarded by mu
@@ -206,7 +206,7 @@ func (p *peer) stop() {
 	}
 }
 
-// serve uses one offered link after another, until the context ends.
+// serve exchanges messages on each link that offer accepts, one after another, until the context ends.
 func (p *peer) serve(ctx context.Context) {
 	for {
 		select {

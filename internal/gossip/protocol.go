@@ -9,7 +9,7 @@ import (
 )
 
 // ALPN names of the supported protocols. They have the same messages, but only programs with the newer one support machine levels
-// above the first.
+// (versions of the replicated state machine) above the first.
 const (
 	protocol2 = "foxmq-gossip/2"
 	protocol3 = "foxmq-gossip/3"
@@ -18,10 +18,10 @@ const (
 // protocols has all of them, the preferred one first.
 var protocols = []string{protocol3, protocol2}
 
-// tooOld is the log message about a program that cannot follow the cluster.
+// tooOld is the log message about a peer whose FoxMQ release does not support the cluster's machine level.
 const tooOld = "peer's program is too old for this cluster; replace it"
 
-// offered returns the protocols that are accepted now.
+// offered returns the ALPN names that this node now accepts in a TLS handshake.
 func (t *Transport) offered() []string {
 	if t.raised.Load() {
 		return protocols[:1]

@@ -17,7 +17,8 @@ import (
 
 // Roster lists the nodes that a transport connects to, and who handles their messages and requests.
 type Roster struct {
-	// Epoch is the number of the hashgraph whose messages are exchanged. Domain is the value that its events' signatures cover.
+	// Epoch is the number of the hashgraph whose messages are exchanged. Domain is signed along with each of its events, so that they
+	// are invalid in any other hashgraph.
 	Epoch  uint64
 	Domain event.Domain
 	// Peers may connect, and are dialled if they have an address. Methods, Handler and Server identify them by their index here.
@@ -136,8 +137,8 @@ func (p *peer) announceEnd() {
 	}
 }
 
-// newcomer replaces the member number in the hello of a node that is not in the founding book. Its real number depends on a list of
-// members that the other side may not know yet.
+// newcomer replaces the member number in the hello of a node that is not in the founding book (the cluster's first address book). Its
+// real number depends on a list of members that the other side may not know yet.
 const newcomer = math.MaxUint16
 
 // founder returns the number of the node with the key in the founding book, or newcomer.
@@ -148,8 +149,8 @@ func (t *Transport) founder(key *ecdsa.PublicKey) int {
 	return newcomer
 }
 
-// rank orders a peer and this node by founder number, then by key, so that both get the same order. It is negative if the peer
-// comes first.
+// rank orders a peer and this node by their numbers in the founding book, then by key, so that both get the same order. It is negative
+// if the peer comes first.
 func (t *Transport) rank(key *ecdsa.PublicKey) int {
 	own := &t.cfg.Key.PublicKey
 	theirs, _ := key.Bytes() // fails only for a key that no parser returns

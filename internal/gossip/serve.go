@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Limits on concurrent requests. Each peer may have peerRequests. Its first is always served; further ones share moreRequests with
-// all other peers. So no peer can keep another from asking.
+// Limits on concurrent requests. Each peer may have peerRequests open. One of them is always served; beyond that, all peers together
+// may have moreRequests served. So no peer can keep another from asking.
 const (
 	peerRequests = 2
 	moreRequests = 2
@@ -45,7 +45,7 @@ var (
 func (p *peer) serveRequests(l *link) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	// QUIC may admit a new stream before the handler of the last one has returned; running enforces the limit.
+	// QUIC may admit a new stream before the handler of the last one has returned, so the channel running enforces peerRequests.
 	running := make(chan struct{}, peerRequests)
 	for {
 		select {
@@ -143,7 +143,7 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 	s := p.announce()
 	if questions := p.t.cfg.Questions; questions != nil && s.member() && questions.Takes(request) {
 		p.mu.Lock()
-		p.asks.Spend(int64(time.Since(p.t.created)), -requestEvery) // refund the request, because Questions has its own limit
+		p.asks.Spend(int64(time.Since(p.t.created)), -requestEvery) // not counted against the rate: Config.Questions has its own limit
 		p.mu.Unlock()
 		return questions.Serve(r.stream.Context(), p.number(), request, r.buffer)
 	}

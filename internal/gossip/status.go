@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// counters count events of a peer since the start.
+// counters are the running totals for one peer's PeerStatus.
 type counters struct {
 	connects, messagesIn, messagesOut, bytesIn, bytesOut atomic.Uint64
 	dropped, overflows, malformedIn, breaches, crowdings atomic.Uint64
@@ -18,7 +18,7 @@ type counters struct {
 type Stats struct {
 	Inbound    int    // incoming connections and handshakes in progress
 	TurnedAway uint64 // connections refused for lack of room; a correct peer tries again
-	Reserved   uint64 // connections accepted only because of a member's reserve
+	Reserved   uint64 // connections accepted only because room is reserved for members' addresses
 	Strangers  uint64 // handshakes with a key that is not another member's
 
 	// Doubles counts how often another process with this node's key was seen. While there is one, it is seen about

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
-// errRefused is wrapped by the refusal of a peer, which has been logged.
+// errRefused is wrapped by the error with which this node refuses a peer, once the reason has been logged.
 var errRefused = errors.New("refused")
 
 // clientTLS returns the configuration for dialling the peer.
@@ -56,8 +56,8 @@ func (t *Transport) memberTLS(remote net.Addr) *tls.Config {
 	})
 }
 
-// describe returns log fields about a node with a wrong key. Its name is the hash of its address book if it is a foxmq
-// node, but is not proven.
+// describe returns log fields about a node with a wrong key. If it is a foxmq node, the name in its certificate is the hash of its
+// address book, but anybody can claim that name.
 func (t *Transport) describe(who tlsutil.Peer, remote net.Addr) []zap.Field {
 	return []zap.Field{
 		zap.Stringer("remote_addr", remote),

@@ -1,9 +1,9 @@
 // Package gossip exchanges messages between the members of an address book, over one QUIC connection per pair.
 //
 // Both ends of a connection prove their P-256 keys with TLS 1.3, and a connection belongs to the member whose key was proved,
-// whatever its address. Both then send a hello with the hash of their founding book, and nodes of different clusters refuse each
-// other. Every node dials every other one, so a pair connects even if only one can be reached; a common rule decides which of two
-// connections is kept. docs/wire.md describes the protocol.
+// whatever its address. Both then send a hello with the hash of their founding book (the cluster's first address book), and nodes of
+// different clusters refuse each other. Every node dials every other one, so a pair connects even if only one can be reached; a common
+// rule decides which of two connections is kept. docs/wire.md describes the protocol.
 //
 // Peers can also request large data. Each request has its own stream, and its answer comes at a limited rate, so that messages have
 // priority.
@@ -52,7 +52,7 @@ type Transport struct {
 	bookHex  string
 	cert     tls.Certificate
 	instance uint64
-	created  time.Time // the peers' meters count time from here
+	created  time.Time // origin of the times in the peers' rate meters
 	strange  notice    // limits the log lines about unknown keys
 	refused  notice    // limits the log lines about peers that refuse this node's key
 	tooOld   notice    // limits the log lines about programs that are too old for the cluster
@@ -208,8 +208,8 @@ func (t *Transport) resetKey() (*quic.StatelessResetKey, error) {
 }
 
 // Receive windows in bytes. They start large, so that a few events need not wait for them to grow on a long-distance
-// connection, and are limited so that a peer from which nobody reads does no harm. A connection has room for four
-// streams: two unread answers leave enough for messages and for the peer's own requests.
+// connection, and are limited so that a peer from which nobody reads does no harm. A connection's window is that of four streams, so
+// two unread answers leave enough of it for messages and for the peer's own requests.
 const (
 	initialStreamWindow = 2 << 20
 	maxStreamWindow     = 4 << 20

@@ -22,7 +22,7 @@ const (
 	maxObjects = 200_000
 )
 
-// A peer's questions may keep this node busy for a quarter of the time, after a burst.
+// A peer's questions may keep this node busy for a quarter of the time on average; a short burst may exceed that.
 const (
 	timeShare = 4
 	burst     = 10 * time.Second
@@ -36,7 +36,8 @@ const olderFor = 5 * time.Second
 // ErrOlder means that the member's program does not know the question.
 var ErrOlder = errors.New("the node runs an older release")
 
-// lane identifies a queue of questions to and from one member. Questions in one lane wait for each other.
+// lane identifies a queue of questions to and from one member. Urgent questions have their own lane. Questions in one lane wait for
+// each other.
 type lane struct {
 	member int
 	urgent bool
@@ -44,7 +45,7 @@ type lane struct {
 
 // peer is the state of a lane.
 type peer struct {
-	asking chan struct{} // capacity 1: one question at a time, so that slow ones leave the link's other stream for catching up
+	asking chan struct{} // capacity 1: one question at a time, so that slow ones leave a request stream free for fetching checkpoints
 	older  time.Time     // when the peer last turned out not to support questions; guarded by asking
 
 	serving sync.Mutex

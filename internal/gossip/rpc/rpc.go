@@ -31,7 +31,7 @@ type Config struct {
 // Members asks the members and answers them.
 type Members struct {
 	cfg     Config
-	start   time.Time                                                          // the meters count time from here
+	start   time.Time                                                          // origin of the times in the peers' rate meters
 	answers map[string]func(ctx context.Context, question []byte) (any, error) // by the question's name
 	urgent  map[string]bool                                                    // the names of the urgent questions
 
