@@ -31,8 +31,8 @@ func (n *Node) newApplier(c Consumer) *applier.Applier {
 
 func (n applierNode) Ended() bool { return n.ended() }
 
-// Watch publishes what the loop needs to know about the state machine. It handles the results of the node's own commands last,
-// because those let the loop submit new ones.
+// Watch copies what the loop needs to know about the state machine into atomic fields. It handles the results of the node's own
+// commands last, because those let the loop submit new ones.
 func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
 	n.levels.setLevel(m.Level())
 	if n.cfg.Clock.Agreed(m.Time()) {
@@ -45,7 +45,7 @@ func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
 }
 
 // Vote votes on the state after a round with a snapshot. If the round begins a segment of the log, the state is also given to the
-// checkpointer. If the next list of members is decided, the graph ends instead.
+// checkpointer. If the next list of members is decided, the hashgraph of the current list ends instead.
 func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	if next := a.Machine().Poll().Decided; next != nil {
 		n.switcher.endGraph(a, next)
@@ -70,8 +70,8 @@ func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	n.checkpointer.jobs <- j // does not block: the checkpointer is idle whenever a checkpoint is due
 }
 
-// nextEpochStart returns the position and the consensus snapshot with which the next epoch would begin if it began now. Its round is
-// the next one at which members vote, so that they can certify it.
+// nextEpochStart returns the position and the consensus snapshot with which the next epoch (a new hashgraph) would begin if it began
+// now. Its round is the next one at which members vote, so that they can certify it.
 func (n *Node) nextEpochStart(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
 	a.Collect()
 	round, time := a.Round()

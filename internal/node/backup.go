@@ -17,9 +17,9 @@ import (
 // be 10 s apart.
 const orderedWithin, checkpointWithin = 10 * time.Second, time.Minute
 
-// Backup writes a backup of the cluster: the next certified checkpoint that contains everything that was acknowledged on any node
-// before the call. If there is none in time, nothing is written. After any other error the backup is incomplete, and package backup
-// refuses it.
+// Backup writes a backup of the cluster: the next checkpoint that enough members have signed and that contains everything that was
+// acknowledged on any node before the call. If there is none in time, nothing is written. After any other error the backup is
+// incomplete, and package backup refuses it.
 func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	if n.cfg.Disk == nil {
 		return errNothing
@@ -33,7 +33,7 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 	n.cfg.Logger.Info("writing a backup", zap.Uint64("round", c.round), zap.Uint64("records", c.Count),
 		zap.Duration("waited", time.Since(begun)))
 	records := func(f func(key, value []byte) error) error {
-		defer c.Close() // writing the history may take hours, and an open checkpoint blocks purges and the growth of the state file
+		defer c.Close() // writing the history may take hours, and an open checkpoint blocks log purges and the growth of the state file
 		return c.each(f)
 	}
 	if err := of.Write(ctx, to, n.notes.Links, c.offer(), records); err != nil {

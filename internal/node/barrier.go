@@ -53,7 +53,7 @@ func (n *Node) completeBarrier(b barrier, r *replica.Result) {
 // of the data directory, taken after the node stops, then contains all of it. Drain returns early without a quorum, or when ctx is
 // done.
 func (n *Node) Drain(ctx context.Context) {
-	_ = n.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // the tick is ordered after all earlier transactions
+	_ = n.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // this no-op is ordered after all earlier transactions
 	for count := 1; count > 0 && n.Quorum(); count, _ = n.pool.Load() {
 		if !pace.Sleep(ctx, time.Millisecond) {
 			return

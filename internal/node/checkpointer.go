@@ -71,7 +71,7 @@ func (c *checkpointer) run(ctx context.Context) {
 	}
 }
 
-// returnUnwritten merges the changes that were not written into later, whose newer values win. Call it after run has returned.
+// returnUnwritten merges the changes that were not written into the map later, whose newer values win. Call it after run has returned.
 func (c *checkpointer) returnUnwritten(later map[string][]byte) {
 	if len(c.jobs) > 0 {
 		c.unwritten = (<-c.jobs).changes
@@ -83,7 +83,7 @@ func (c *checkpointer) returnUnwritten(later map[string][]byte) {
 	}
 }
 
-// checkEvery is how often the checkpointer calls forceIfNeeded and checks for erasures.
+// checkEvery is how often the checkpointer calls forceIfNeeded and checks for erased messages to purge from the log.
 const checkEvery = time.Second
 
 // forceIfNeeded makes the cluster decide rounds if the state on disk is damaged or many changes wait in memory, because an idle

@@ -22,7 +22,7 @@ type Config struct {
 	Self   int                // this node's index in Keys; -1: look it up by Key, which need not be in Keys
 	Keys   []*ecdsa.PublicKey // the founding members' keys, in the order of their address book
 	Key    *ecdsa.PrivateKey  // this node's key
-	Domain event.Domain       // the founding address book's domain, under which events of the first epoch are signed
+	Domain event.Domain       // identifies the cluster in the signatures of its first hashgraph's events
 
 	// Expected is the latest list of members in the address book; nil means the founding list. Proposed is true if the cluster may
 	// not have decided on that list yet.
@@ -43,7 +43,7 @@ type Config struct {
 	// Risen is called with the state machine's level whenever it is raised, and after a start above the first level. It must not
 	// block.
 	Risen func(level uint64)
-	// Prove submits a replica.Tick after the start and whenever a peer connects or disconnects, so that Ready knows that the
+	// Prove submits a no-op (replica.Tick) after the start and whenever a peer connects or disconnects, so that Ready knows that the
 	// cluster orders this node's transactions. Without it Ready relies on connections and on what clients submit.
 	Prove bool
 	// KeyInUse reports whether another process has authenticated with this node's key since the start; nil: unknown.

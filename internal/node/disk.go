@@ -10,9 +10,9 @@ import (
 
 // Disk stores events and checkpoints. *store.Store implements it.
 type Disk interface {
-	// SetLevel locks out programs that do not support the machine level, before it returns.
+	// SetLevel marks the data directory, before it returns, so that releases that do not support the machine level refuse to open it.
 	SetLevel(level uint64) error
-	// SetEpoch locks out programs that do not support epochs. SetNotes stores the node's epoch notes. Both are durable when they
+	// SetEpoch does the same for releases that do not support epochs. SetNotes stores the encoded epoch.Notes. Both are durable when they
 	// return.
 	SetEpoch(later bool) error
 	SetNotes(notes []byte) error
@@ -29,8 +29,8 @@ type Disk interface {
 	Trim()
 	// Damaged reports whether the state on the disk is known to need a full checkpoint.
 	Damaged() bool
-	// Purge removes everything older than the last checkpoint, and stores a mark, which Purged returns. Aside lists the directories
-	// that were set aside; Purge does not touch them.
+	// Purge removes everything older than the last checkpoint, and stores the number mark, which Purged returns. Aside lists the
+	// directories into which unusable data was moved; Purge does not touch them.
 	Purge(ctx context.Context, mark uint64) error
 	Purged() uint64
 	Aside() []string

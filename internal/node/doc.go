@@ -33,13 +33,13 @@
 //
 // If a peer with client connections is unreachable for Config.NodeTimeout, or package liveness finds that it does not keep up, the
 // loop submits a replica.Suspect (suspicion.go). It withdraws that when the peer is back. If this node itself is suspected, the
-// loop submits a replica.Tick, which clears the suspicion.
+// loop submits a no-op (replica.Tick), which clears the suspicion.
 //
 // # Levels and recovery
 //
 // New behaviour of the state machine takes effect on all members at once, when all run a program that supports it (levels*.go,
-// package level). When too many members have forgotten what they signed, as after a restore of all, they end the epoch and
-// continue from the newest state that one of them has (epoch.go, package recovery).
+// package level). When too many members have forgotten what they signed, as after a restore of all, they end the epoch (the current
+// hashgraph) and continue from the newest state that one of them has (epoch.go, package recovery).
 //
 // # Changes of members
 //
@@ -47,7 +47,7 @@
 // decided on the next list (members_approve.go), the applier ends the graph, and the loop syncs the log and votes. With enough
 // votes the switcher (members_switch.go) writes the first checkpoint of the next epoch and makes the next Node, which the Host
 // then runs. A newcomer is a Node without a slot: it reads a member's feed of events (members_learner.go). A node that was away
-// asks its peers for the signed links that lead to their list (members_links.go).
+// asks its peers for the signed proofs of each change (links) that lead to their list (members_links.go).
 //
 // # Concurrency
 //

@@ -21,7 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// Errors of Run when the cluster has begun another epoch (package epoch).
+// Errors of Run when the cluster has begun another epoch, that is, a new hashgraph (package epoch).
 var (
 	// ErrEpoch: the caller must start the node again, in the new epoch.
 	ErrEpoch = recovery.ErrEpoch
@@ -32,7 +32,7 @@ var (
 	ErrHistories = recovery.ErrHistories
 )
 
-// openEpoch determines the node's epoch. That is the epoch of its data or, if it has none, the latest epoch in its notes.
+// openEpoch determines the node's epoch. That is the epoch of its data or, if it has none, the latest one in the epoch.Notes on disk.
 func (n *Node) openEpoch() (err error) {
 	if n.cfg.Disk == nil {
 		return nil
@@ -80,8 +80,8 @@ func (n *Node) lostDataPath() string {
 // outdated reports whether the members have begun a later epoch than that of the data on disk.
 func (n *Node) outdated() bool { return n.epoch < n.notes.Number() }
 
-// enterNextEpoch begins the next epoch with the state restored from disk, if that is the state which the members have sealed. It
-// returns ErrEpoch once the first checkpoint of the new epoch is written.
+// enterNextEpoch begins the next epoch with the state restored from disk, if that is the state which the members have signed as the
+// epoch's start. It returns ErrEpoch once the first checkpoint of the new epoch is written.
 func (n *Node) enterNextEpoch(a *applier.Applier) error {
 	p, base := n.nextEpochStart(a)
 	if n.epoch+1 < n.notes.Number() || p.Digest() != n.notes.Links[n.epoch].State() {
@@ -112,8 +112,8 @@ func (n *Node) writeEpochStart(a *applier.Applier, p *checkpoint.Position, base 
 	return nil
 }
 
-// writeNotes stores the epoch notes on disk. SetEpoch locks out programs that do not support epochs: they would make events in an
-// epoch that has ended.
+// writeNotes stores the epoch notes on disk. SetEpoch keeps releases that do not support epochs from opening the data directory: they
+// would make events in an epoch that has ended.
 func (n *Node) writeNotes(notes *epoch.Notes) error {
 	if err := n.cfg.Disk.SetEpoch(notes.Sealed || notes.Number() > 0); err != nil {
 		return err

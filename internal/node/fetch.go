@@ -190,8 +190,8 @@ func (f *fetcher) requestOffer(ctx context.Context, peer int, round uint64) (*ch
 	return checkpoint.ReadOffer(bufio.NewReader(answer), f.node.domain)
 }
 
-// fetchRecords fetches the records that the import lacks, and verifies all of them. If they do not match the certificate, it deletes
-// them.
+// fetchRecords fetches the records that the partly fetched checkpoint i lacks, and verifies all of them. If they do not match the
+// certificate, it deletes them.
 func (f *fetcher) fetchRecords(ctx context.Context, peer int, i *store.Import, records uint64, p *checkpoint.Position) error {
 	after, have := i.Progress()
 	progress := &checkpoint.Progress{Total: max(1, records)}
@@ -231,7 +231,7 @@ type installation struct {
 }
 
 // installOnLoop has the loop install a checkpoint. Once the loop has started, installOnLoop waits for it even if ctx is done, because
-// the import is in use.
+// the loop is using the fetched files.
 func (f *fetcher) installOnLoop(ctx context.Context, i *installation) error {
 	i.done = make(chan error, 1)
 	select {

@@ -110,7 +110,7 @@ func (f *fetcher) readLog(ctx context.Context, peer int) error {
 type logReader struct {
 	node        *Node
 	peer        int
-	birth       uint64 // the lowest birth round that was asked for
+	birth       uint64 // events created in this round or later were asked for
 	target      uint64 // the round that the peer claims to be deciding
 	begin       uint64 // the round that this node was deciding at the start
 	pending     uint64 // the round that this node is deciding now

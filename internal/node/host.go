@@ -34,13 +34,13 @@ type shared struct {
 	disputes atomic.Uint64            // count of votes on which members disagreed
 	restored atomic.Bool              // the data on disk has been read
 
-	verdict     atomic.Pointer[liveness.Verdict] // which members do not keep up; never nil
+	verdict     atomic.Pointer[liveness.Verdict] // which members do not keep up with the stream; never nil
 	staleNumber atomic.Uint64                    // 1 + the number of the pool's oldest transaction when an own event last went stale
-	probeNumber atomic.Uint64                    // 1 + the number of the last probe
+	probeNumber atomic.Uint64                    // 1 + the pool's number for the last no-op that Probe submitted
 
-	ticking    atomic.Bool  // a tick is submitted and not applied yet; set by the loop, reset by the applier
-	suspecting atomic.Int32 // suspicions submitted and not applied yet; raised by the loop, lowered by the applier
-	barriers   atomic.Int32 // barriers submitted and not applied yet; lowered by the applier
+	ticking    atomic.Bool  // a no-op (replica.Tick) is submitted and not applied yet; set by the loop, reset by the applier
+	suspecting atomic.Int32 // replica.Suspect commands not applied yet; raised by the loop, lowered by the applier
+	barriers   atomic.Int32 // commands that Node.order submitted and that are not applied yet; lowered by the applier
 }
 
 func newShared(cfg *Config) *shared {

@@ -27,7 +27,7 @@ const (
 	// raiseStagger is how much longer each member waits than the one in the slot before it, before it proposes to raise the
 	// level, in ns.
 	raiseStagger = int64(15 * time.Second)
-	// startupGrace is how long after the start the log first names the members that hold the level back, in ns.
+	// startupGrace is how long after the start the log first names the members that keep the level from being raised, in ns.
 	startupGrace = int64(15 * time.Second)
 )
 
@@ -68,8 +68,8 @@ func newLevels(n *Node) *levels {
 	return v
 }
 
-// run asks the peers which levels they support, raises the level when all are ready, and lets older programs into the data
-// directory again when this node's promise has expired.
+// run asks the peers which levels they support, raises the level when all are ready, and lets older releases open the data directory
+// again when this node's promise (its signed consent to the next level) has expired.
 func (v *levels) run(ctx context.Context) error {
 	v.begun, v.promise.since = v.node.cfg.Now(), v.node.applied.Index.Load()
 	every := askEvery
@@ -204,7 +204,8 @@ func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int
 	return w
 }
 
-// advanceTime submits ticks until a transaction is applied. Promises contain the consensus time, which stands still in an idle cluster.
+// advanceTime submits no-ops (replica.Tick) until a transaction is applied. Promises contain the consensus time, which stands still in
+// an idle cluster.
 func (v *levels) advanceTime(ctx context.Context) bool {
 	before := v.node.applied.Index.Load()
 	for v.node.applied.Index.Load() == before {
@@ -246,7 +247,7 @@ type LevelStatus struct {
 	Next     uint64        `json:"next,omitempty"`      // the level that all members support, if it is a higher one
 	RisesIn  time.Duration `json:"rises_in,omitempty"`  // ns until the cluster can be raised to Next
 	WaitsFor []int         `json:"waits_for,omitempty"` // the members that are not known to support a higher level
-	Without  []int         `json:"without,omitempty"`   // the members that a supermajority of operators leaves out
+	Without  []int         `json:"without,omitempty"`   // the members that operators agreed not to wait for; see LeaveOut
 }
 
 func (v *levels) status() LevelStatus {

@@ -8,9 +8,9 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A new cluster has no data that an older program might need to read. So it is raised at once to the highest level that all members
-// support, and its nodes become ready after that. A node that has lost its disk also looks new, but the other members keep their
-// usual delay.
+// A new cluster has no data that an older program might need to read. So its machine level (the version of the state machine) is raised
+// at once to the highest that all members support, and its nodes become ready after that. A node that has lost its disk also looks new,
+// but the other members still wait the usual time (Config.RiseAfter) before they raise the level.
 
 const (
 	// newClusterWait is how long a node of a newly founded cluster waits for the level to be raised, in ns.

@@ -13,14 +13,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// errNotReady is the answer to a peer that asks too early for this node's promise.
+// errNotReady is the answer to a peer that asks too early for this node's promise: its signed consent to raise the machine level.
 var errNotReady = errors.New("this node is not ready for that machine level")
 
 // renewEvery is how long, in consensus time, this node hands out the same promise, so that members verify few signatures.
 const renewEvery = level.Lifetime / 4
 
-// signPromise returns this node's signed promise to move to a level, dated at the consensus time now or later. It first locks older
-// programs out of the data directory, until the promise expires.
+// signPromise returns this node's signed promise to move to a level, dated at or after the consensus time in the parameter now. It
+// first locks older programs out of the data directory, until the promise expires.
 func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.LevelPromise, error) {
 	n := v.node
 	for n.applied.Time.Load() < now {
@@ -47,7 +47,7 @@ func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*even
 	return w, nil
 }
 
-// mayPromise reports whether this node may promise to move to the level, and which members it agrees to leave out.
+// mayPromise reports whether this node may promise to move to the level, and whose promises it agrees to do without.
 func (v *levels) mayPromise(next uint64) (without []int, ok bool) {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
@@ -93,7 +93,7 @@ func (v *levels) storeRequired(least uint64) error {
 
 // releaseExpired lets older programs open the data directory again once this node's promise has expired and the level was not raised.
 // After a start the promise's date is unknown, because the disk may have lost the end of the stream. The promise then counts from the
-// first new transaction. If consensus time stands still, a tick is submitted to advance it.
+// first new transaction. If consensus time stands still, a no-op (replica.Tick) is submitted to advance it.
 func (v *levels) releaseExpired() {
 	n, p := v.node, &v.promise
 	p.mu.Lock()

@@ -17,7 +17,8 @@ import (
 // Requests about machine levels; docs/wire.md describes them. The first release does not know them, so a peer that refuses
 // them as malformed supports only level.First.
 
-// maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise that leaves out hundreds of members is shorter.
+// maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise (a member's signed consent to a higher level)
+// that lists hundreds of members is shorter.
 const maxLevelAnswer = 4 << 10
 
 // longestDelay bounds how long a peer can postpone its promise with one answer.
@@ -73,7 +74,7 @@ func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error
 	return s, err
 }
 
-// requestPromise asks a peer for its level promise. The peer answers once its consensus time is at least now.
+// requestPromise asks a peer for its level promise. The peer answers once its consensus time has reached the parameter now.
 func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.LevelPromise, error) {
 	request := binary.AppendUvarint(binary.AppendUvarint([]byte{transfer.AskPromise}, next), uint64(now))
 	b, err := transfer.Short(ctx, v.node.transport, peer, request, maxLevelAnswer)

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Applied implements liveness.Node. A node does not count as taking part if its oldest transaction was in an event that went stale:
-// it follows the stream, but its own events do not reach the others in time.
+// Applied implements liveness.Node. A node does not count as taking part if its oldest transaction was in an event that will never be
+// ordered: it follows the stream, but its own events do not reach the others in time.
 func (h *Host) Applied() (index uint64, ok bool) {
 	p := h.Node().driverStatus.Load()
 	oldest, waits := h.pool.Oldest()
@@ -21,7 +21,7 @@ func (h *Host) Applied() (index uint64, ok bool) {
 func (h *Host) Waits() time.Duration {
 	oldest, _ := h.pool.Oldest()
 	if count, _ := h.pool.Load(); count == 1 && h.probeNumber.Load() == oldest+1 {
-		return 0 // a probe does not count, or the members of a slow cluster would answer each other's probes for ever
+		return 0 // Probe's no-op does not count, or the members of a slow cluster would make each other call Probe for ever
 	}
 	return time.Duration(h.Node().oldestWait())
 }
@@ -44,15 +44,16 @@ func (h *Host) Reaches(member int) bool {
 // Quorum implements liveness.Node.
 func (h *Host) Quorum() bool { return h.Node().Quorum() }
 
-// Judge implements liveness.Node. The loop suspects the unresponsive peers.
+// Judge implements liveness.Node. It stores the verdict, from which the loop reports unresponsive peers to the cluster as possibly dead.
 func (b *shared) Judge(v *liveness.Verdict) {
 	if last := b.verdict.Swap(v); len(v.Unresponsive)+len(last.Unresponsive) > 0 || v.Behind != last.Behind {
 		b.wake()
 	}
 }
 
-// Admits reports whether a new client may connect. embedded is true for a client of the program that embeds the node. A member that
-// cannot write its log refuses network clients at once, without waiting for the liveness verdict, so that they try its peers.
+// Admits reports whether a new client may connect. The parameter embedded is true for a client of the program that embeds the node. A
+// member that cannot write its log refuses network clients at once, without waiting for the liveness verdict, so that they try its
+// peers.
 func (h *Host) Admits(embedded bool) bool {
 	n := h.Node()
 	return h.verdict.Load().Serves(embedded) && (embedded || n.diskErr.Load() == nil || len(n.peers) == 1)

@@ -32,7 +32,7 @@ type loop struct {
 	records       []store.Record // reused buffer for the events being written
 	logged        int            // bytes written since the last checkpoint
 	segment       uint64         // the log segment that was begun for the checkpoint in the driver's Ready; 0: none
-	syncedForSeal bool           // the log was synced after recovery began to seal a state
+	syncedForSeal bool           // the log was synced after recovery began to sign a state as the next epoch's start
 	stuck         bool           // the events in the driver's Ready cannot be written
 	silent        bool           // messages were dropped while loop.mute was true
 	orphans       bool           // the state machine has connections from before this node's restart, or of members that left
@@ -44,11 +44,11 @@ type loop struct {
 	checkpointed    int64  // when the last checkpoint was asked for
 	crowdingChecked int64  // when watchCrowding last ran
 	joined          bool   // a peer connected in this iteration
-	peersChanged    bool   // a peer connected or disconnected since the last proof was submitted
+	peersChanged    bool   // a peer connected or disconnected since loop.prove last submitted a no-op
 	tooFewActive    bool   // in the last iteration, too few peers reported that they take part
-	lost            bool   // the last log line said that the node is lost
+	lost            bool   // the last log line said that the node is too far behind for gossip to catch it up
 	quorum          bool   // the last log line said that there is a quorum
-	forked          []bool // by slot: a fork of this member was logged
+	forked          []bool // by slot: it was logged that this member signed two events with one number
 }
 
 func newLoop(n *Node, t Transport) *loop {
@@ -151,8 +151,8 @@ func (l *loop) updateHold() {
 	}
 }
 
-// endOrphans submits a tick as soon as the node may make events, if the state machine still has connections from before the node's
-// restart. The first transaction after a restart ends them.
+// endOrphans submits a no-op (replica.Tick) as soon as the node may make events, if the state machine still has connections from before
+// the node's restart. The first transaction after a restart ends them.
 func (l *loop) endOrphans() {
 	p := l.node.driverStatus.Load()
 	if !l.orphans || p == nil || p.State != driver.Active {
@@ -188,7 +188,7 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 	}
 }
 
-// receive gives a message to the driver, and charges the peer's throttle for requests and for useless events.
+// receive gives a message to the driver, and counts the cost of requests and useless events against the peer's share of processor time.
 func (l *loop) receive(peer int, m mail, now int64) {
 	start := l.node.cfg.Now()
 	handed, again := l.driver.Handed(peer)
@@ -231,15 +231,16 @@ func (l *loop) handleReady() {
 	l.suspect(l.node.cfg.Now())
 }
 
-// reportStarved tells the pool if the applier has nothing to do. The transactions in flight are then with the peers or wait for a slow
-// disk, so the pool may put more into events.
+// reportStarved tells the pool if the applier has nothing to do. This node's transactions that are already in events are then with the
+// peers or wait for a slow disk, so the pool may put more into events.
 func (l *loop) reportStarved() {
 	if l.node.backlog.Bytes() == 0 {
 		l.node.pool.Starved()
 	}
 }
 
-// send gives messages to the transport, and returns the peers to which one was lost. It sends nothing while the node is mute.
+// send gives messages to the transport, and returns the peers to which one was lost. It sends nothing while the node fetches a
+// checkpoint or a log (loop.mute).
 func (l *loop) send(messages []driver.Send) (lost []int) {
 	if !l.node.member() {
 		return nil

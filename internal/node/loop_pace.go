@@ -34,8 +34,8 @@ func (l *loop) calibratePace() error {
 }
 
 const (
-	// rotationWait is how long a member waits for another member's event when they make events in rotation, in ns. It is longer than
-	// the operating system usually keeps a process waiting.
+	// rotationWait is how long a member waits for another member's event when they take turns to make events (rotation), in ns. It is
+	// longer than the operating system usually keeps a process waiting.
 	rotationWait = int64(8 * time.Millisecond)
 	// crowdingEvery is how often the loop checks whether members should make events in rotation, in ns.
 	crowdingEvery = int64(100 * time.Millisecond)

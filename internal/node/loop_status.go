@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// publishStatus publishes the driver's status, and logs the changes that an operator should know.
+// publishStatus makes the driver's status available to other goroutines, and logs the changes that an operator should know.
 func (l *loop) publishStatus() {
 	s := l.driver.Status()
 	if l.node.whyOutside() != "" {
@@ -45,7 +45,7 @@ func (l *loop) notifyRecovery(s *driver.Status) {
 	}
 }
 
-// logLost logs when the node becomes lost, and when that ends.
+// logLost logs when the node becomes lost (too far behind for gossip to catch it up), and when that ends.
 func (l *loop) logLost(lost bool) {
 	switch {
 	case lost && !l.lost && l.node.whyOutside() != "":
@@ -67,7 +67,7 @@ func (l *loop) wakeFetcher(lost bool) {
 	l.joined = false
 }
 
-// logForks logs the first fork of each member.
+// logForks logs the first time that each member signs two events with one sequence number.
 func (l *loop) logForks(s *driver.Status) {
 	for i, p := range s.Peers {
 		if p.Forks > 0 && !l.forked[i] {
@@ -89,7 +89,7 @@ func (l *loop) missing() []int {
 	return l.node.list.Numbers(members)
 }
 
-// publishDiskError publishes whether the log can be written, and logs when that changes.
+// publishDiskError records for Status whether the log can be written, and logs when that changes.
 func (l *loop) publishDiskError(err error) {
 	switch {
 	case err != nil && !l.stuck:

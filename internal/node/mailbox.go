@@ -70,7 +70,7 @@ func (n *Node) Connected(peer int) { n.deliver(peer, mail{connected: true}, n.st
 // Disconnected reports that messages can no longer be sent to the peer.
 func (n *Node) Disconnected(peer int) { n.deliver(peer, mail{}, n.stopped) }
 
-// deliver puts mail into a peer's mailbox. It waits for room, and gives up when gone is closed.
+// deliver puts mail into a peer's mailbox. It waits for room, and gives up when the channel gone is closed.
 func (n *Node) deliver(from int, m mail, gone <-chan struct{}) {
 	select {
 	case n.peers[from].mail <- m:

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
-// Lists returns the list of members of each epoch, the current one last.
+// Lists returns the list of members of each epoch (each hashgraph that the cluster has had), the current one last.
 func (n *Node) Lists() []*membership.List { return n.lists }
 
 // List returns the current members.
@@ -17,7 +17,7 @@ func (n *Node) List() *membership.List { return n.list }
 // member reports whether this node is in the list. Otherwise it is a learner, or has left.
 func (n *Node) member() bool { return n.cfg.Self >= 0 }
 
-// learner reports whether this node is a newcomer: it follows the cluster, and has never been a member.
+// learner reports whether this node is a newcomer: it applies the members' events without making any, and has never been a member.
 func (n *Node) learner() bool { return !n.member() && !n.left }
 
 // number returns this node's member number, or -1 if it is not a member.
@@ -34,7 +34,7 @@ func (n *Node) listIsOld() bool {
 	return e != nil && (e.Number > n.list.Number+1 || e.Number > n.list.Number && !n.cfg.Proposed)
 }
 
-// wasMember reports whether the key has left the cluster.
+// wasMember reports whether the member with that key has left the cluster.
 func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
 	return n.list.Find(key) < 0 && slices.ContainsFunc(n.lists, func(l *membership.List) bool { return l.Find(key) >= 0 })
 }

@@ -18,14 +18,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// currentPoll returns the pending approvals of the next list, without those that have expired. It uses this node's clock, because
-// consensus time stands still in an idle cluster.
+// currentPoll returns the pending approvals of the next list of members, without those that have expired. It uses this node's clock,
+// because consensus time stands still in an idle cluster.
 func (s *switcher) currentPoll() *membership.Poll {
 	return s.poll.Load().At(s.node.clusterTime())
 }
 
-// watchPoll publishes the state machine's approvals of the next list. Once a list is decided, it submits ticks, so that the graph
-// reaches its last round.
+// watchPoll copies the state machine's approvals of the next list for other goroutines. Once a list is decided, it submits no-ops
+// (replica.Tick), so that the current hashgraph reaches its last round.
 func (s *switcher) watchPoll(m *replica.Machine) {
 	p := m.Poll()
 	if s.poll.Swap(p) != p {
@@ -58,7 +58,7 @@ func (s *switcher) mayApprove(l *membership.List) error {
 	return l.Follows(n.list)
 }
 
-// Approve submits the operator's approval of a list, valid for the duration lasts, and waits until it is ordered. A nil list
+// Approve submits the operator's approval of a list, which expires after the given duration, and waits until it is ordered. A nil list
 // withdraws the approval. A list that is already decided counts as approved.
 func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Duration) error {
 	n := h.Node()
@@ -91,7 +91,7 @@ func (s *switcher) status() membership.Status {
 	return s.currentPoll().Status(s.node.list, s.node.links.notSwitched())
 }
 
-// serveReady submits a learner's signed report that it is ready. The state machine verifies the signature.
+// serveReady submits a future member's signed report that it has caught up. The state machine verifies the signature.
 func (s *switcher) serveReady(request []byte) error {
 	cmd, _ := replica.DecodeCommand(request[1:])
 	if _, ok := cmd.(*replica.Confirm); !ok {
@@ -125,7 +125,7 @@ func (s *switcher) logProposals() {
 	s.lastLogged = all
 }
 
-// admitLearners lets the newcomers of approved lists connect as learners, and drops other learners.
+// admitLearners lets the newcomers of approved lists connect as learners, which read events but make none, and drops other learners.
 func (s *switcher) admitLearners() {
 	n := s.node
 	if !n.member() {

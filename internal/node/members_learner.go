@@ -20,13 +20,14 @@ import (
 const (
 	// feedLimit is how long a node reads from one peer before it tries the next, in case the first is faulty.
 	feedLimit = 30 * time.Second
-	// inFlightWait is how long a node that learns of a link to a later epoch waits for events that were sent before the link.
+	// inFlightWait is how long a node that learns that its peers have begun a later epoch (hashgraph) waits for events that they sent
+	// before.
 	inFlightWait = 30 * time.Millisecond
-	// readyEvery is the number of checks after which a learner repeats that it is ready.
+	// readyEvery is the number of checks after which a learner (a future member) tells a member again that it has caught up.
 	readyEvery = int(membership.ReadyFor / 4 / int64(changeCheckEvery))
 )
 
-// feedReader gets events from the peers' feeds for a node that cannot get them by gossip.
+// feedReader gets events from the peers' feeds (streams of their latest events) for a node that cannot get them by gossip.
 type feedReader struct {
 	node        *Node
 	lostAtRound atomic.Uint64 // a round for which no peer's feed had the events
@@ -83,8 +84,8 @@ func (r *feedReader) busy() bool {
 	return r.node.backlog.Bytes() > 0 || slices.ContainsFunc(r.node.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
 }
 
-// followFeeds reads the feed of one member after another until ctx is done. If the members are too far ahead, the node counts as lost
-// until it decides another round.
+// followFeeds reads the feed of one member after another until ctx is done. If the members are too far ahead, the node counts as
+// needing a peer's log or checkpoint until it decides another round.
 func (r *feedReader) followFeeds(ctx context.Context) {
 	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = fetchPause {
 		pending, tooFar := r.node.driverStatus.Load().Pending, false

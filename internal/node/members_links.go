@@ -24,7 +24,7 @@ var ErrTwoLinks = errors.New("peers show two different changes of the same list;
 const maxLinks = 16 << 20
 
 // links holds the links to later epochs that this node has learned of, and which epoch each peer has reached. A link (epoch.Link) is
-// the signed proof of how one epoch ended and the next began.
+// the signed proof of how one epoch ended and the next began. An epoch is one hashgraph; a recovery or a change of members begins the next.
 //
 // Concurrency: safe for use by many goroutines.
 type links struct {
@@ -102,7 +102,8 @@ func (l *links) add(shown []epoch.Link) {
 	}
 }
 
-// watchPeer asks a peer for links until ctx is done. It asks more often while this node waits for a link, or for the peer to switch.
+// watchPeer asks a peer for links until ctx is done. It asks more often while this node waits for a link, or for the peer to switch to
+// this epoch's list of members.
 func (l *links) watchPeer(ctx context.Context, peer int) {
 	n := l.node
 	for pause := time.Duration(0); l.asks[peer].Wait(ctx, pause); {

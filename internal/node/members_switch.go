@@ -21,7 +21,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// errSwitch ends the node's goroutines once it has both the link to the next list and the state with which that list begins.
+// errSwitch ends the node's goroutines once it has both the members' signed proof of the change (epoch.Link) to the next list and the
+// state with which that list begins.
 var errSwitch = errors.New("the members change")
 
 // changeCheckEvery is how often a node checks a change of members that is under way.
@@ -38,7 +39,7 @@ type switcher struct {
 	since      time.Time                // when the wait for votes on the end of the graph began; only run uses it
 }
 
-// graphEnd describes the end of the graph, as computed from this node's own state.
+// graphEnd describes the end of the current list's hashgraph, as computed from this node's own state.
 type graphEnd struct {
 	membership.Change
 	mayVote bool // this node may vote for this end
@@ -71,7 +72,7 @@ func (l *loop) syncAndVoteEnd() error {
 	}
 	n.switcher.synced.Store(true)
 	n.switcher.news.Raise()
-	if n.learner() { // a learner gets no votes, so it asks for the link
+	if n.learner() { // a future member gets no votes, so it asks for the link
 		for _, ask := range n.links.asks {
 			ask.Raise()
 		}
@@ -188,7 +189,8 @@ func (n *Node) takeOver(l *loop, a *applier.Applier) (err error) {
 	return err
 }
 
-// switchPause is how long a member that was ready keeps reporting so after a switch, while the new graph starts, in ns.
+// switchPause is how long a member that was ready keeps reporting that it is ready after a change of members, while the new graph
+// starts, in ns.
 const switchPause = int64(time.Second)
 
 func (n *Node) switching() bool {
@@ -199,8 +201,8 @@ func (n *Node) switching() bool {
 const lastVoteWithin = 10 * time.Second
 
 // votesForLink returns how many votes this node waits for before it switches to the next list. In a cluster of two or three, one
-// vote less than a supermajority is enough to switch. But receipts can only be verified across a link with a supermajority, so the
-// node waits a while for that.
+// vote less than a supermajority is enough to switch. But receipts (proofs that a message was ordered) can only be verified if a
+// supermajority has signed each change of members, so the node waits a while for the last vote.
 func (s *switcher) votesForLink() int {
 	if s.since.IsZero() {
 		s.since = time.Now()

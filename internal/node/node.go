@@ -87,7 +87,7 @@ type Node struct {
 	recovery     *recovery.Coordinator
 
 	feed         *transfer.Feed
-	previousFeed atomic.Pointer[transfer.Feed] // the feed of the previous graph; nil once it is dropped
+	previousFeed atomic.Pointer[transfer.Feed] // the previous hashgraph's last events, for late peers; nil once it is dropped
 	peerSet      atomic.Pointer[PeerSet]
 	transportSet chan struct{} // closed when transport is set
 	handover     *handover     // nil: the node starts from the disk

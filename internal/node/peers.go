@@ -20,7 +20,7 @@ type Network interface {
 }
 
 // PeerSet lists the nodes that a Node talks to. Transport and Serve identify peers by their index in it. All sets of one Node use
-// the same indexes, except for learners.
+// the same indexes, except for learners (future members, which read events but make none).
 type PeerSet struct {
 	Node *Node // receives the members' messages
 	// Peers has, in this order: the members by slot, former members (latest first), the members of Config.Expected, and learners. It

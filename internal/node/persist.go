@@ -23,7 +23,7 @@ const (
 // and writing them needs yet more memory.
 const maxChangedBytes = 32 << 20
 
-// persist writes the events in Ready to the log, in a new segment if a checkpoint is due.
+// persist writes the events in the driver's output r to the log, in a new segment if a checkpoint is due.
 func (l *loop) persist(r *driver.Ready) error {
 	if why := l.node.checkpointer.failure.Load(); why != nil && l.logged >= maxLogWithoutCheckpoint {
 		return fmt.Errorf("log reached its size limit without a checkpoint: %w", *why)
@@ -48,8 +48,8 @@ func (l *loop) persist(r *driver.Ready) error {
 
 // write appends events to the log. Own events must be durable at once, because nobody else has them, and so must all earlier events,
 // to which they refer. Events received later may be lost in a crash, as if they had never arrived: a supermajority has them, and the
-// same rounds are decided again. While recovery seals a state, everything that leads to that state must be durable, because nobody
-// will send it again.
+// same rounds are decided again. While recovery signs a state as the start of the next epoch, everything that leads to that state must
+// be durable, because nobody will send it again.
 func (l *loop) write(events []*event.Event) error {
 	settled := l.node.recovery.Sealing()
 	if l.node.cfg.Disk == nil || len(events) == 0 && settled == l.syncedForSeal {
@@ -78,8 +78,8 @@ func (l *loop) write(events []*event.Event) error {
 	return nil
 }
 
-// urgent reports whether the events must be durable at once. That is not needed for own events that a peer has returned after a
-// start. But before those are written, the epoch notes must record that this node had forgotten them.
+// urgent reports whether the events must be durable at once. That is not needed for own events that the disk had lost and a peer has
+// sent back. But before those are written, the epoch.Notes on disk must record that this node had forgotten them.
 func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 	own := slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == l.node.cfg.Self })
 	if own && !l.driver.Started() && l.driver.Status().Memory == driver.Forgotten {
@@ -92,7 +92,7 @@ func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 // throughput.
 const slowWrite = int64(5 * time.Millisecond)
 
-// rotate begins a new log segment if a checkpoint is due, and returns its number, or 0. The events in Ready go into the new segment,
+// rotate begins a new log segment if a checkpoint is due, and returns its number, or 0. The events in r go into the new segment,
 // although the snapshot already has some of them. A segment must not stay empty: the next one would get the same number, and its
 // snapshot would replace this one's before the checkpoint is complete.
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// purgeWithin is the time that docs/history.md promises. A purge that takes longer is logged.
+	// purgeWithin is the time within which docs/history.md promises that an erased message is gone from the disk. A purge that takes
+	// longer is logged.
 	purgeWithin = time.Minute
 	// purgeMargin is how many rounds after an erasure are purged too. A persistent session that reads the history may just have
 	// submitted a copy of the message.
@@ -42,7 +43,7 @@ type purger struct {
 
 	// The purge under way.
 	erasure uint64 // index of the erasure; 0: no purge is under way
-	round   uint64 // events born in this round or earlier must be removed
+	round   uint64 // events created in this round or earlier must be removed
 	began   time.Time
 	clean   time.Time // since when the last checkpoint has been free of those events; zero: it is not yet
 	late    bool      // the delay has been logged
@@ -90,7 +91,7 @@ func (p *purger) committed(base *driver.Snapshot) {
 		return
 	}
 	p.clean = time.Now()
-	for _, e := range base.Last { // a member's last event is kept: after losing its disk, the member would fork without it
+	for _, e := range base.Last { // a member's last event is kept: after losing its disk, the member would reuse its number otherwise
 		if old(e) && e.Transactions() > 0 {
 			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may have erased payloads", p.node.memberField(e.Creator))
 		}

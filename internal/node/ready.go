@@ -16,7 +16,7 @@ import (
 const readyPatience = int64(3 * time.Second)
 
 // Ready reports whether the node serves clients in full, and if not, why not. With Config.Prove, a ready node has applied everything
-// that was ordered before it last joined, and the cluster orders what it submits.
+// that was ordered before it last began to take part, and the cluster orders what it submits.
 func (n *Node) Ready() (ready bool, reason string) {
 	p := n.driverStatus.Load()
 	switch disk, fetched := n.diskErr.Load(), n.fetcher.progress.Load(); {
@@ -63,9 +63,9 @@ func (n *Node) keepsUp(s driver.State) (ready bool, reason string) {
 }
 
 // proof records whether the cluster has ordered a transaction of this node since the node last joined. Being connected does not
-// prove that, because peers may lack events or only observe. So the node submits a replica.Tick when it joins, and whenever a peer
-// connects or disconnects. Once the tick is applied, so is everything that was ordered before it. An idle cluster with stable
-// connections stays idle.
+// prove that, because peers may lack events, or only observe without making events. So the node submits a tick (the no-op replica.Tick)
+// when it joins, and whenever a peer connects or disconnects. Once the tick is applied, so is everything that was ordered before it. An
+// idle cluster with stable connections stays idle.
 type proof struct {
 	submitted atomic.Uint32 // count of submitted ticks; at most one of them is not applied yet
 	applied   atomic.Uint32
@@ -123,8 +123,8 @@ func (n *Node) lagTime() int64 {
 }
 
 // trackProgress records since when the node has made no progress. It revokes the proof if the node has no quorum, has lagged for
-// long, or too many peers have just begun to only observe. The last condition counts only at its start: peers report late that they
-// take part again, and a new proof shows that sooner.
+// long, or too many peers have just begun to only observe. The last condition revokes it only once, when it becomes true: peers report
+// late that they take part again, and a new proof shows that sooner.
 func (l *loop) trackProgress(s *driver.Status) {
 	n := l.node
 	n.oldestWait()

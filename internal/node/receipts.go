@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// voteCheckEvery is how often a request for a certificate checks the votes, and submits a tick if the node is idle.
+// voteCheckEvery is how often a request for a certificate checks the votes, and submits a no-op (replica.Tick) if the node is idle.
 const voteCheckEvery = 5 * time.Millisecond
 
 // Reach implements receipt.Cluster.
@@ -61,7 +61,7 @@ func (v *voter) certificateOver(index uint64) *receipt.Certificate {
 	return nil
 }
 
-// changesOfMembers returns the links from the founding list to this node's.
+// changesOfMembers returns the signed changes that lead from the cluster's first list of members to this node's list.
 func (n *Node) changesOfMembers() (links []receipt.Link) {
 	domains := n.notes.Domains(n.cfg.Domain)
 	for i, l := range n.notes.Links {

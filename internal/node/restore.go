@@ -93,7 +93,8 @@ func (n *Node) logDamage(r *store.Recovered) error {
 	return nil
 }
 
-// restoreCheckpoint restores the driver and the state machine from the last checkpoint, whose parts must belong together.
+// restoreCheckpoint restores the driver and the state machine from the last checkpoint, and checks that its state and its consensus
+// snapshot match.
 func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applier, r *store.Recovered) error {
 	m, err := checkpoint.DecodeMeta(r.Meta)
 	if err != nil {
@@ -167,7 +168,8 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 	return events, err
 }
 
-// readBatches decodes the events that read yields and passes them to f in batches, until ctx is done. The last batch may be empty.
+// readBatches decodes the events that the function read yields and passes them to f in batches, until ctx is done. The last batch may
+// be empty.
 func (n *Node) readBatches(ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event)) error {
 	piece := make([]*event.Event, 0, replayBatch)
 	err := read(func(record []byte) error {
@@ -208,7 +210,7 @@ func ReadSalvage(ctx context.Context, cfg Config) (*Salvage, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m, err := checkpoint.DecodeMeta(n.recovered.Meta); err == nil { // the data may be of an earlier epoch than the notes
+	if m, err := checkpoint.DecodeMeta(n.recovered.Meta); err == nil { // the data may be of an earlier epoch than the latest in n.notes
 		n.epoch = min(n.epoch, m.Epoch)
 	} else {
 		n.epoch = 0

@@ -17,13 +17,13 @@ import (
 )
 
 const (
-	// servedWithin is how long a peer's request waits for a certified checkpoint. The peer waits longer.
+	// servedWithin is how long a peer's request waits for a checkpoint that enough members have signed. The peer's own timeout is longer.
 	servedWithin = 8 * time.Second
 	// servedFor is how long a checkpoint stays open for the peer that was offered it. Meanwhile the state file cannot reuse old
 	// pages, and the next checkpoint has to wait if the file must be mapped again.
 	servedFor = 30 * time.Second
-	// tickEvery is how often an idle cluster is given a tick while somebody waits for votes: members vote only every snapshotEvery
-	// rounds.
+	// tickEvery is how often an idle cluster is given a tick (the no-op replica.Tick) while somebody waits for votes: members vote only
+	// every snapshotEvery rounds.
 	tickEvery = 20 * time.Millisecond
 )
 
@@ -33,7 +33,7 @@ var (
 	errUnreadable = errors.New("the checkpoint cannot be read here")
 )
 
-// server answers the requests of peers that catch up: for checkpoints, logs and feeds.
+// server answers the requests of peers that catch up: for checkpoints, logs and recent events.
 type server struct {
 	node    *Node
 	offered transfer.Shelf[*certified] // checkpoints that peers are fetching
@@ -195,7 +195,7 @@ func (s *server) openCertified(round uint64, votes int) (*certified, error) {
 	return c, nil
 }
 
-// unreadable logs a disk error and returns the one for the peer.
+// unreadable logs a disk error, and returns an error without details to send to the peer.
 func (s *server) unreadable(why error) error {
 	s.node.cfg.Logger.Error("checkpoint cannot be read for a peer", zap.Error(why))
 	return errUnreadable

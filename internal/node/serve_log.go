@@ -25,7 +25,7 @@ const tailKept = 10 * time.Minute
 // events are ordered than fit in memory.
 type tail struct {
 	*store.Tail
-	birth uint64 // the snapshot and the log together have all events born in this round or later
+	birth uint64 // the snapshot and the log together have all events created in this round or later
 }
 
 // keepLog keeps the log after a checkpoint for the peer that is offered it.
@@ -45,7 +45,7 @@ func (s *server) keepLog(peer int, v *store.View) error {
 	return nil
 }
 
-// serveLog writes the round that this node is deciding, and then the logged events born in round birth or later, parents first. It
+// serveLog writes the round that this node is deciding, and then the logged events created in the given round or later, parents first. It
 // includes events that are logged while it writes.
 func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 	p := s.node.driverStatus.Load()
@@ -98,7 +98,7 @@ func (s *server) eachRecord(t *tail, f func(record []byte) error) error {
 	return t.Records(f)
 }
 
-// errGone answers a peer that is too far behind for the feed, and needs a log or a checkpoint first.
+// errGone answers a peer that is too far behind for the feed (the recent events in memory), and needs a log or a checkpoint first.
 var errGone = errors.New("these events are no longer in memory")
 
 // serveFeed answers a transfer.FeedRequest. It writes the round that this node is deciding, and then events until the graph ends.

@@ -54,8 +54,8 @@ type Status struct {
 	Peers []PeerStatus `json:"peers"` // all other members, by slot; empty until the loop has run
 }
 
-// Mark identifies a stream up to an index. If two nodes have the same index but different hashes, their streams or the effects
-// of these differ.
+// Mark identifies a stream up to an index. If two nodes have the same index but different hashes, they have applied different
+// transactions, or got different results.
 type Mark struct {
 	Index uint64 `json:"index"` // index of the last transaction that Hash covers; 0: there is none
 	Hash  string `json:"hash"`  // hash, in hex, of the events with transactions, their times and their effects
@@ -156,7 +156,7 @@ func (n *Node) Quorum() bool {
 }
 
 // Stalled reports whether nothing more is ordered, because too few peers are connected or ordering has stopped for good. A node that
-// only observes after its start is not stalled: it may still have to apply much that is already ordered. A node whose key another
+// makes no events yet after its start is not stalled: it may still have to apply much that is already ordered. A node whose key another
 // process uses is not stalled either, because the other members continue.
 func (n *Node) Stalled() bool {
 	p := n.driverStatus.Load()
@@ -205,8 +205,8 @@ type clockSkew struct {
 	off   bool                          // the last log line said that the clock is wrong; only compare uses it
 }
 
-// compare updates ahead. members says how far each member's clock is ahead of this node's, with nil for unknown. For an even count
-// the later of the two middle values is used, as it is for the consensus time.
+// compare updates c.ahead. The slice members says how far each member's clock is ahead of this node's, with nil for unknown. For an
+// even count the later of the two middle values is used, as it is for the consensus time.
 func (c *clockSkew) compare(members []*time.Duration, quorum int, log *zap.Logger) {
 	known := []time.Duration{0} // this node's own clock
 	for _, m := range members {

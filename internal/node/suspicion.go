@@ -18,7 +18,7 @@ type memberState struct {
 	deaths      uint64 // how often it was declared dead
 }
 
-// watchMembers publishes the members' states, and logs who was declared dead since the last call. The applier calls it before
+// watchMembers copies the members' states for the loop, and logs who was declared dead since the last call. The applier calls it before
 // handleOwnResults, so that a suspicion is not submitted twice.
 func (n *Node) watchMembers(m *replica.Machine) {
 	last := n.memberStates.Load()
@@ -57,9 +57,9 @@ func (n *Node) logDeaths(last, next []memberState) {
 	}
 }
 
-// suspect submits a suspicion of each peer that has client connections and has been absent for the timeout, and of each unresponsive
-// peer. It withdraws the suspicion when the peer is back. Nothing is submitted while earlier suspicions are not applied yet, or the
-// pool is full.
+// suspect submits a suspicion (replica.Suspect, a vote that the member is dead) of each peer that has client connections and has been
+// absent for the timeout, and of each unresponsive peer. It withdraws the suspicion when the peer is back. Nothing is submitted while
+// earlier suspicions are not applied yet, or the pool is full.
 func (l *loop) suspect(now int64) {
 	members := l.node.memberStates.Load()
 	if l.absences.Timeout == 0 || members == nil {

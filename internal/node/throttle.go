@@ -33,7 +33,7 @@ const (
 // goroutine owns it, except for the atomic fields.
 type throttle struct {
 	owed   int64        // time used beyond the peer's share, in ns
-	last   int64        // when owed was last updated
+	last   int64        // when the field owed was last updated
 	asked  atomic.Int64 // cost that the loop has added since then, in ns
 	slowed atomic.Int64 // total time for which the peer was not read, in ns
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// tickInterval is the shortest time between two ticks of a node, in ns. It is also how long each node waits for the one in the slot
-// before it to submit a tick.
+// tickInterval is the shortest time between two ticks (no-op commands that advance consensus time) of a node, in ns. It is also how
+// long each node waits for the one in the slot before it to submit a tick.
 const tickInterval = int64(time.Second)
 
 // deadline is the consensus time at which the state machine has something to do, and the node that is responsible for it.
@@ -18,8 +18,8 @@ type deadline struct {
 	node int
 }
 
-// watchDeadline publishes the state machine's deadline. The applier calls it before handleOwnResults, so that a tick is not submitted
-// twice.
+// watchDeadline copies the state machine's deadline for the loop. The applier calls it before handleOwnResults, so that a tick is not
+// submitted twice.
 func (n *Node) watchDeadline(m *replica.Machine) {
 	var next *deadline
 	if at, node, ok := m.Deadline(); ok {
@@ -105,8 +105,8 @@ func (l *loop) tick(now int64) {
 	}
 }
 
-// submitTick submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking thus causes no more load than
-// one client.
+// submitTick submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking for a checkpoint thus causes no
+// more load than one client.
 func (n *Node) submitTick() {
 	if count, _ := n.pool.Load(); count == 0 {
 		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full

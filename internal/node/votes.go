@@ -113,7 +113,8 @@ func (v *voter) divergence(round uint64) error {
 	return err
 }
 
-// certifiedWithin is how long a checkpoint waits for its certificate before it is written without one.
+// certifiedWithin is how long a checkpoint waits for its certificate (enough members' votes for the same state) before it is written
+// without one.
 const certifiedWithin = time.Second
 
 // awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate
@@ -130,7 +131,7 @@ func (v *voter) awaitCertificate(ctx context.Context, of checkpoint.OwnVote) []b
 	}
 }
 
-// positions returns the latest positions on which this node voted, the oldest first.
+// positions returns the descriptions of the latest states on which this node voted, the oldest first.
 func (v *voter) positions() []*checkpoint.Position {
 	if list := v.voted.Load(); list != nil {
 		return *list

@@ -1,7 +1,7 @@
 // Package applier runs the rounds that consensus has decided through the state machine, and passes the results to the broker.
 //
 // The node's loop puts rounds into the Backlog. The Applier takes them from there, applies each transaction and appends it to the
-// history. After a batch of transactions it tells the pool which of its own are done, and calls the Consumer.
+// history. After a batch of transactions it tells the pool which of this node's transactions are done, and calls the Consumer.
 //
 // # Concurrency
 //
@@ -48,7 +48,7 @@ type History interface {
 
 // Node lets the node react to changes of the state. Clients' messages do not pass through it.
 type Node interface {
-	// Ended reports whether the graph has ended. Later rounds are dropped.
+	// Ended reports whether this hashgraph has had its last round, because the members change. Later rounds are dropped.
 	Ended() bool
 	// Watch is called with each batch before the Consumer is.
 	Watch(m *replica.Machine, results []replica.Result)
@@ -60,7 +60,7 @@ type Node interface {
 type Config struct {
 	List    *membership.List               // the members whose events are applied
 	Self    int                            // this node's member number; -1: it is not a member
-	Signed  func(*event.LevelPromise) bool // verifies a level promise; see replica.Machine.Trust
+	Signed  func(*event.LevelPromise) bool // verifies a member's signed consent to a higher machine level
 	Durable bool                           // the node writes checkpoints, so Changes must be collected
 
 	Backlog  *Backlog
@@ -86,7 +86,7 @@ type Applier struct {
 	results []replica.Result              // the current batch; elements beyond its length keep their Effects' memory for reuse
 	loans   [batchResults]replica.Publish // memory that the state machine uses for the batch's messages
 	bytes   int                           // size of the transactions in the batch
-	done    int                           // weight of the events that were applied since the last batch
+	done    int                           // bytes that the events applied since the last batch count for in the Backlog
 	effects []byte                        // the effects of the current event so far, in canonical form
 }
 
@@ -171,7 +171,7 @@ func (a *Applier) flush() {
 		a.cfg.Progress.Update(a.machine)
 		a.release()
 	}
-	a.cfg.Backlog.Done(a.done) // after Pool.Complete, so that an empty backlog means that no transaction in flight waits here
+	a.cfg.Backlog.Done(a.done) // after Pool.Complete, so that an empty backlog means that the pool knows of all applied transactions
 	a.done = 0
 	a.cfg.Calls.serveSome(a)
 }
@@ -191,7 +191,7 @@ func (a *Applier) release() {
 	a.results, a.bytes = a.results[:0], 0
 }
 
-// finishRound records that a round has been applied, and votes on it if it has a snapshot.
+// finishRound records that a round has been applied, and has the node vote on the state if the round has a consensus snapshot.
 func (a *Applier) finishRound(s *Stage) {
 	a.round = s.Number
 	if last := len(s.Events) - 1; last >= 0 {
@@ -228,7 +228,8 @@ type call struct {
 }
 
 // Do runs f between two transactions: every result up to Machine.Index has been given to the Consumer, and no later one. It waits
-// for f to return. It reports false if ctx is done or over is closed before f begins. The applier's own goroutine must not call it.
+// for f to return. It reports false if ctx is done or the channel over is closed before f begins. The applier's own goroutine must not
+// call it.
 func (c Calls) Do(ctx context.Context, over <-chan struct{}, f func(*Applier)) bool {
 	next := call{f: f, done: make(chan struct{})}
 	select {

@@ -22,7 +22,8 @@ type Stage struct {
 	Segment  uint64           // the log segment that begins after the snapshot; 0: none
 }
 
-// Stages combines the rounds and snapshots of Ready. The segment, unless it is 0, begins after the last snapshot.
+// Stages pairs the decided rounds in r with their snapshots. The log segment with the given number, unless that is 0, begins after the
+// last snapshot.
 func Stages(r *driver.Ready, segment uint64) []Stage {
 	list := make([]Stage, len(r.Ordered))
 	snapshots := r.Snapshots
@@ -83,7 +84,7 @@ func (b *Backlog) take() []Stage {
 	return stages
 }
 
-// Done records that events of that weight have been applied.
+// Done records that events have been applied that count for that many bytes in the backlog.
 func (b *Backlog) Done(weight int) {
 	b.mu.Lock()
 	before := b.bytes

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Adopt replaces the state machine. round is the last round that m has applied, and time the consensus time of that round's last
-// transaction.
+// Adopt replaces the state machine. The parameter round is the last round that m has applied; the parameter time is the consensus time
+// of that round's last transaction.
 func (a *Applier) Adopt(m *replica.Machine, round uint64, time int64) {
 	a.machine, a.round, a.time = m, round, time
 	m.Trust(a.cfg.Signed)

@@ -22,8 +22,8 @@ func (f *File) Install(s *store.Store) error {
 	return install(s, f.position, f.base, checkpoint.EncodeVotes(f.votes), f.eachCertified)
 }
 
-// writeNotes stores the links to the backup's epoch. In a cluster of several members it also records that this member may have
-// forgotten events that it signed.
+// writeNotes stores the signed proofs (epoch.Link) that lead from the cluster's first epoch to the backup's. In a cluster of several
+// members it also records that this member may have forgotten events that it signed.
 func writeNotes(s *store.Store, links []epoch.Link, members int) error {
 	notes := epoch.Notes{Links: links, Forgotten: members > 1}
 	return errors.Join(s.SetNotes(notes.Append(nil)), s.SetEpoch(notes.Number() > 0))
@@ -42,8 +42,8 @@ func (f *File) InstallAnew(s *store.Store, members int) error {
 	return Resettle(s, machine, *f.position, f.base.Time, members)
 }
 
-// Resettle puts a state machine into the empty store of a member of a new cluster with that many members. p and time are the state
-// machine's position and consensus time.
+// Resettle puts a state machine into the empty store of a member of a new cluster with that many members. The parameters p and time are
+// the state machine's position and consensus time.
 func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, time int64, members int) error {
 	machine.Resettle(members)
 	machine.Flush(func(_, _ []byte) {})

@@ -20,8 +20,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// File reads a backup. Open has verified everything before the records: the members of the named cluster have certified it. The
-// caller then calls exactly one of Skip, Check, Install and InstallAnew. After Install or InstallAnew it calls InstallHistory.
+// File reads a backup. Open has verified everything in the file before the state's records: the members of the cluster that the file
+// names have signed it. The caller then calls exactly one of Skip, Check, Install and InstallAnew. After Install or InstallAnew it
+// calls InstallHistory.
 //
 // Concurrency: one goroutine at a time, except for Progress.
 type File struct {
@@ -30,7 +31,7 @@ type File struct {
 	Index    uint64            // index of the last transaction in the backup
 	Time     time.Time         // when the cluster ordered that transaction
 	Records  uint64            // how many records the state has
-	// HasHistory is false if the file has the format of earlier releases, which holds neither history nor backlog.
+	// HasHistory is false if the file has the format of earlier releases, which holds neither the history nor the bridges' backlog.
 	HasHistory bool
 	// History is set once the backup is read. It describes the history in the file, or the one that InstallHistory has made.
 	History *history.Contents
@@ -125,7 +126,7 @@ func (f *File) discard(records checkpoint.Records) error {
 	return f.InstallHistory("", "")
 }
 
-// each calls use with each record, until that fails.
+// each passes every record to the function use, until that fails.
 func (f *File) each(use func(key, value []byte) error) error {
 	err := checkpoint.ReadRecords(f.in, f.progress, func(key, value []byte) error {
 		f.outline.Add(key, value)
@@ -137,8 +138,8 @@ func (f *File) each(use func(key, value []byte) error) error {
 	return err
 }
 
-// InstallHistory reads the rest of the backup, and writes its history to dir. It adds the history in the directory old, as far as
-// that is provably part of the same stream. With empty directory names it only verifies.
+// InstallHistory reads the rest of the backup, and writes its history to dir. It adds the history in the directory named by the
+// parameter old, as far as that is provably part of the same stream. With empty directory names it only verifies.
 func (f *File) InstallHistory(old, dir string) error {
 	m, err := f.outline.Machine(len(f.Founding.Members))
 	if err != nil {
@@ -157,7 +158,7 @@ func (f *File) InstallHistory(old, dir string) error {
 	return err
 }
 
-// eachCertified calls use with each record, and fails at the end if the records do not match the certificate.
+// eachCertified passes every record to the function use, and fails at the end if the records do not match the certificate.
 func (f *File) eachCertified(use func(key, value []byte) error) error {
 	hash, err := checkpoint.Records(func(add func(key, value []byte) error) error {
 		return f.each(func(key, value []byte) error { return errors.Join(add(key, value), use(key, value)) })

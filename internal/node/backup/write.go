@@ -31,8 +31,8 @@ type Source struct {
 	History  *history.Export   // nil: the backup has no history
 }
 
-// Write writes a backup of a checkpoint. links lead from the first epoch to the checkpoint's. After an error the backup lacks its
-// end marker, so readers refuse it.
+// Write writes a backup of a checkpoint. The parameter links has the signed proofs that lead from the cluster's first epoch to the
+// checkpoint's. After an error the backup lacks its end marker, so readers refuse it.
 func (s Source) Write(ctx context.Context, to io.Writer, links []epoch.Link, o *checkpoint.Offer, records checkpoint.Records) error {
 	version := uint32(versionHistory)
 	if s.History == nil || s.History.Empty() {

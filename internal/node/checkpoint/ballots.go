@@ -75,7 +75,7 @@ func (b *Ballots) Certificate(round uint64, digest [sha256.Size]byte) []event.Vo
 	return b.AtLeast(b.Enough, round, digest)
 }
 
-// AtLeast returns the votes for that state at the round, or nil if there are fewer than enough.
+// AtLeast returns the votes for that state at the round, or nil if their count is below the parameter enough.
 func (b *Ballots) AtLeast(enough int, round uint64, digest [sha256.Size]byte) []event.Vote {
 	b.mu.Lock()
 	defer b.mu.Unlock()

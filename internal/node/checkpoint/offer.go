@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// Offer describes a checkpoint to somebody who does not have it.
+// Offer describes a checkpoint to a peer that fetches it, or to the reader of a backup.
 type Offer struct {
 	Meta    []byte
 	Records uint64       // how many records the state has
@@ -42,7 +42,7 @@ func (o *Offer) Append(dst []byte) []byte {
 // EncodeVotes returns the encoding of votes in which a certificate is stored and sent.
 func EncodeVotes(votes []event.Vote) []byte { return (&event.Message{Votes: votes}).Append(nil) }
 
-// ReadOffer reads what Append wrote. The events in it are signed under domain.
+// ReadOffer reads what Append wrote. The events in it must be signed for the given domain, which identifies the cluster and epoch.
 func ReadOffer(r *bufio.Reader, domain event.Domain) (*Offer, error) {
 	o := &Offer{}
 	var err error
@@ -70,7 +70,7 @@ func ReadOffer(r *bufio.Reader, domain event.Domain) (*Offer, error) {
 // Voters are the members whose signatures certify a state.
 type Voters struct {
 	Keys   []*ecdsa.PublicKey
-	Domain event.Domain      // the domain under which they sign
+	Domain event.Domain      // identifies the cluster and epoch that they sign for
 	Begun  [sha256.Size]byte // digest of their epoch's first state, which needs no votes; zero: there is none
 	Least  int               // how many votes are enough; 0: a full certificate is needed
 	Events *verify.Verifier  // verifies events with the same keys

@@ -25,7 +25,7 @@ func NewAbsences(timeout time.Duration, members int) Absences {
 // Reset restarts the count of a member's absence.
 func (a *Absences) Reset(member int) { a.since[member] = 0 }
 
-// Check records which members are absent now. away returns false for members that need not be watched.
+// Check records which members are absent now. The function away returns false for members that need not be watched.
 func (a *Absences) Check(now int64, quorum bool, away func(member int) bool) {
 	steady := now-a.checked <= a.Timeout/longestGap
 	for member := range a.since {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// timeline records when the cluster reached which index, to tell how long a member has been behind.
+// timeline records when the cluster reached which index of the stream, to tell how long a member has been behind.
 //
 // It measures in ordering time, which passes only when the cluster advances, and by at most half the timeout per step. So no member
 // is blamed for time in which nothing could be ordered, or in which this node was suspended.
@@ -55,7 +55,7 @@ const (
 	ownRecovery  = 4
 )
 
-// unresponsive reports whether a member at that index is unresponsive. was is the result of the previous check.
+// unresponsive reports whether a member at that index is unresponsive. The parameter was holds the result of the previous check.
 func (t *timeline) unresponsive(index uint64, was bool, recovery time.Duration) bool {
 	lag, _ := t.lag(index, time.Time{})
 	return lag >= t.timeout || was && lag >= t.timeout/recovery

@@ -62,9 +62,9 @@ const (
 type Node interface {
 	// Applied returns how far the stream is applied, and whether the node gets its own commands ordered.
 	Applied() (index uint64, takesPart bool)
-	// Waits returns for how long none of the commands that were submitted here has been applied. A probe does not count.
+	// Waits returns for how long none of the commands that were submitted here has been applied. Probe's command does not count.
 	Waits() time.Duration
-	// Probe submits a command without an effect, unless others wait.
+	// Probe submits a command without an effect, unless other commands of this node are waiting to be applied.
 	Probe()
 	// Reaches reports whether a member is connected.
 	Reaches(member int) bool
@@ -85,7 +85,7 @@ type Config struct {
 	Log     *zap.Logger
 }
 
-// report is what a member says about itself. Asking and answering both send one.
+// report is what a member says about itself. The request and the answer each carry one.
 type report struct {
 	Index uint64 `json:"index"`           // how far it has applied the stream while taking part
 	Waits bool   `json:"waits,omitempty"` // its own commands are not being ordered
@@ -239,8 +239,8 @@ func (m *Monitor) reports(members []int) map[int]report {
 	return reports
 }
 
-// judge fills in who is unresponsive. Ordering time stands still in an idle cluster, so it submits a probe while a peer seems to
-// lag.
+// judge fills in who is unresponsive. Lag is only counted while the cluster orders something, so judge calls Node.Probe while a peer
+// seems to lag.
 func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
 	reports := m.reports(members)
 	m.timeline.observe(reached(own, reports, event.Members(len(members))), now)

@@ -15,10 +15,10 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// maxLinks bounds the links in an answer, in bytes.
+// maxLinks bounds the links in an answer, in bytes. A link is the signed proof of how one epoch (hashgraph) ended and the next began.
 const maxLinks = 16 << 20
 
-// askAll exchanges recovery reports with all peers.
+// askAll exchanges recovery reports, which describe each member's latest state, with all peers.
 func (c *Coordinator) askAll(ctx context.Context, s *event.RecoveryReport) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -100,7 +100,7 @@ func (c *Coordinator) decodeReport(peer int, b []byte) (*event.RecoveryReport, e
 	return &s, nil
 }
 
-// errCannotReport is the answer to a peer while this node cannot report, as when it cannot write its notes.
+// errCannotReport is the answer to a peer while this node cannot report, as when it cannot write its epoch.Notes to disk.
 var errCannotReport = errors.New("this node cannot report now")
 
 // Answer answers a peer's report. The error may be sent to the peer.

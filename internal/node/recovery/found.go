@@ -41,7 +41,7 @@ func (c *Coordinator) Found() (without []int, err error) {
 	return p.Absent, nil
 }
 
-// Founded reports, once, that the driver is to found the cluster without the missing members.
+// Founded reports whether the driver is to found the cluster without the missing members. It clears that request.
 func (c *Coordinator) Founded() bool { return c.founded.Swap(false) }
 
 // giveUp lets this node continue without the members that are not connected or were restored from another backup. It takes effect
@@ -75,7 +75,7 @@ func (c *Coordinator) giveUp(p *driver.Status) (without []int, err error) {
 	return c.cfg.List.Numbers(without), nil
 }
 
-// enough returns an error if too few members are left without these.
+// enough returns an error if too few members would be left without the given ones.
 func (c *Coordinator) enough(without []int) error {
 	here, all := len(c.cfg.List.Members)-len(without), len(c.cfg.List.Members)
 	if here >= c.members.Quorum() {

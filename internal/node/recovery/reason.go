@@ -17,7 +17,8 @@ const HowToFound = "; start every member, or see foxmq found --help"
 // AllLost is the start of the Reason when the cluster had data and no member has any left.
 const AllLost = "all members have lost their data"
 
-// AwaitsFound is the start of the Reason when the operator has given up members on this node, but not yet on all others.
+// AwaitsFound is the start of the Reason when the operator has run "foxmq found" on this node, to go on without missing members, but
+// not yet on all other nodes.
 const AwaitsFound = "waiting for foxmq found on "
 
 // askOthers is the end of the Reason when this node cannot tell why the members' states differ.

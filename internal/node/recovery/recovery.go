@@ -1,5 +1,6 @@
 // Package recovery brings the members of a cluster to one state when too many of them have forgotten events that they signed. They
-// exchange recovery reports, agree on a state by sealing (signing) it, and begin the next epoch with it.
+// exchange recovery reports, agree on a state by sealing (signing) it, and begin the next epoch (a new hashgraph) with it. A link is
+// the signed proof of how one epoch ended and the next began.
 //
 // Package epoch has the rules. This package talks to the peers, signs, and stores on disk what the node has committed to. It also
 // handles the operator's command to go on without missing members, and explains what the node waits for.
@@ -51,7 +52,7 @@ type Node interface {
 	Level() uint64
 	// WriteNotes stores the epoch notes, and returns when they are durable.
 	WriteNotes(notes *epoch.Notes) error
-	// ExchangeReports sends a peer this node's report, and returns the answer of at most limit bytes. old is true if the peer's
+	// ExchangeReports sends a peer this node's report, and returns the answer of at most limit bytes. The result old is true if the peer's
 	// program does not support epochs.
 	ExchangeReports(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error)
 	// ReceiveLinks receives links, beginning at the current epoch, that include a change of members. It must not call the Coordinator.
@@ -65,7 +66,7 @@ type Node interface {
 // Config describes a node and its situation at the start.
 type Config struct {
 	Node            Node
-	Self            int // slot in List; negative: the node is not a member, and only follows links
+	Self            int // slot in List; negative: the node is not a member, and only learns of new epochs
 	List            *membership.List
 	Founders        []*ecdsa.PublicKey
 	Key             *ecdsa.PrivateKey
@@ -150,8 +151,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 // Wake makes Run check at once.
 func (c *Coordinator) Wake() { c.news.Raise() }
 
-// updateReport updates this node's recovery report and returns it, signed. concerned is true if any member needs recovery. Whatever
-// the report commits the node to is written to disk first.
+// updateReport updates this node's recovery report and returns it, signed. The result concerned is true if any member needs recovery.
+// Whatever the report commits the node to is written to disk first.
 func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport, concerned bool, err error) {
 	me := c.self(ctx)
 	c.mu.Lock()

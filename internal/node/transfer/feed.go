@@ -10,7 +10,7 @@ import (
 // feedBytes bounds the size of a feed. Each event counts as its payload plus feedEach.
 const feedBytes, feedEach = 64 << 20, 2 << 10
 
-// Feed holds the latest events of a graph, parents first. It serves nodes that do not gossip in that graph: learners, and members
+// Feed holds the latest events of a graph, parents first. It serves nodes that do not gossip in that graph: future members, and members
 // that had not reached its end when the others switched to the next list.
 //
 // Concurrency: safe for use by many goroutines.
@@ -37,7 +37,7 @@ func (f *Feed) Add(events []*event.Event) {
 	f.announce()
 }
 
-// trim drops the oldest events until the feed is within bytes. The caller holds mu.
+// trim drops the oldest events until the feed's size is at most the given number of bytes. The caller holds mu.
 func (f *Feed) trim(bytes int) {
 	for ; f.bytes > bytes; f.dropped++ {
 		f.bytes -= len((*f.events.First()).Payload) + feedEach
@@ -52,7 +52,7 @@ func (f *Feed) Limit(events, bytes int) {
 	f.trim(bytes + events*feedEach)
 }
 
-// Forget drops the oldest events up to the first one that was born after the round.
+// Forget drops the oldest events up to the first one that was created after the given round.
 func (f *Feed) Forget(round uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

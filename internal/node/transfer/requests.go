@@ -17,9 +17,9 @@ const (
 	AskCheckpoint = 1 // a CheckpointRequest
 	AskLog        = 2 // a LogRequest
 	AskLevel      = 3 // which machine levels the peer supports; nothing follows
-	AskPromise    = 4 // the peer's level promise
+	AskPromise    = 4 // the peer's signed consent to a higher machine level
 	AskReport     = 5 // the peer's recovery report; this node's own follows
-	AskLinks      = 6 // the links from an epoch on
+	AskLinks      = 6 // the signed proofs of how each epoch ended, from a given one on
 	AskFeed       = 7 // a FeedRequest
 	AskReady      = 8 // asks a member to submit the replica.Confirm that follows
 )
@@ -27,7 +27,7 @@ const (
 // Request is a request whose answer may be long.
 type Request interface{ Append(dst []byte) []byte }
 
-// CheckpointRequest asks for an offer of a checkpoint, or for the records of one that was offered.
+// CheckpointRequest asks for an offer (a description) of a checkpoint, or for the records of one that was offered.
 type CheckpointRequest struct {
 	Digest [sha256.Size]byte // digest of the offered checkpoint; zero: the request is for an offer
 	Round  uint64            // the lowest round that may be offered
@@ -51,7 +51,7 @@ func DecodeCheckpointRequest(b []byte) (*CheckpointRequest, error) {
 	return r, nil
 }
 
-// LogRequest asks for the events of the peer's log that were born in that round or later.
+// LogRequest asks for the events of the peer's log that were created in round Birth or later.
 type LogRequest struct{ Birth uint64 }
 
 func (r *LogRequest) Append(dst []byte) []byte {
@@ -65,7 +65,7 @@ func DecodeLogRequest(b []byte) (*LogRequest, error) {
 	return &LogRequest{Birth: binary.BigEndian.Uint64(b[1:])}, nil
 }
 
-// FeedRequest asks for an epoch's events that were born in round Birth or later, including future ones.
+// FeedRequest asks for an epoch's events that were created in round Birth or later, including future ones.
 type FeedRequest struct {
 	Epoch, Birth uint64
 	Pending      uint64 // the round that the asking node decides

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Shelf keeps the item that each peer was offered last, so that the peer can resume after a broken connection, whatever other peers
-// ask for. An item is closed once it is neither kept nor in use.
+// Shelf keeps open the checkpoint or log (the item) that each peer was offered last, so that the peer can resume after a broken
+// connection, whatever other peers ask for. An item is closed once it is neither kept nor in use.
 //
 // Concurrency: safe for use by many goroutines.
 type Shelf[T interface{ Close() }] struct {
@@ -40,7 +40,8 @@ func (s *Shelf[T]) Put(peer int, item T) *Loan[T] {
 	return l
 }
 
-// Get returns the item with the highest rank, or nil if all ranks are negative. The caller must release the loan.
+// Get returns the item for which the function rank returns the highest value, or nil if all values are negative. The caller must
+// release the loan.
 func (s *Shelf[T]) Get(rank func(T) int64) (best *Loan[T]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 // The state machine must be at a level that supports pieces.
 func (p *Pool) Split() { p.splits.Store(true) }
 
-// encodeLarge encodes a publish of at most size bytes. It copies the payload, which comes last, in steps: a copy cannot be
-// preempted, and one of several MiB into new memory would hold up the garbage collector, and with it every goroutine.
+// encodeLarge encodes a publish whose encoding takes at most the given size. It copies the payload, which comes last, in steps: a copy
+// cannot be preempted, and one of several MiB into new memory would hold up the garbage collector, and with it every goroutine.
 func encodeLarge(p replica.Publish, size int) []byte {
 	payload := p.Message.Payload
 	p.Message.Payload = nil
@@ -46,8 +46,8 @@ func (p *Pool) front() *transaction {
 	return t
 }
 
-// popPiece removes the piece t, which front has returned, and returns its entry for the flying queue. Only the last piece keeps the
-// token and the cost. The caller holds mu.
+// popPiece removes the piece t, which front has returned, and returns its entry for Pool.flying, the queue of transactions that are in
+// events. Only the last piece keeps the submitter's token and the bytes charged to the pool. The caller holds mu.
 func (p *Pool) popPiece(t transaction) transaction {
 	s, piece := &p.splitting, t.asPiece()
 	if from := p.waiting.Serve(int64(len(piece.Data))); piece.Number == 0 {

@@ -24,9 +24,9 @@ const transactionOverhead = 256
 // credit is how much a client that submits little may send ahead of clients that always have more, in bytes with overhead.
 const credit = 1 << 20
 
-// Pool holds the transactions that were submitted on this node and are not applied yet. They pass through two queues. In waiting,
-// the clients are served fairly. In flying are the transactions in flight: they have a number and are in an event. A transaction
-// stays there until it is applied: if its event goes stale, another event carries it, with the same number.
+// Pool holds the transactions that were submitted on this node and are not applied yet. They pass through two queues. The first,
+// Pool.waiting, serves the clients fairly. The second, Pool.flying, has the transactions in flight: they have a number and are in an
+// event. A transaction stays there until it is applied: if its event goes stale, another event carries it, with the same number.
 //
 // Concurrency: safe for use by many goroutines.
 type Pool struct {
@@ -114,7 +114,7 @@ func (p *Pool) News() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.waiting.Len() > 0 && !p.waits() {
-		return false // news stays set, and wake is called when the window opens
+		return false // news stays set, and wake is called when more may be in flight
 	}
 	news := p.news
 	p.news = false
@@ -122,7 +122,8 @@ func (p *Pool) News() bool {
 }
 
 // Fill appends waiting transactions to payload, as long as it stays within limit bytes. An empty payload always gets at least one.
-// The transactions carry the incarnation of the first call, even after a change of members.
+// The transactions carry the incarnation (the number that identifies this start of the node) of the first call, even after a change of
+// members.
 func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	p.incarnation.CompareAndSwap(0, incarnation)
 	incarnation = p.incarnation.Load()
@@ -194,7 +195,7 @@ func (p *Pool) Complete(results []replica.Result, self int) {
 	}
 }
 
-// complete does the work of Complete under the lock, and reports whether a window has opened.
+// complete does the work of Complete under the lock, and reports whether a limit on the bytes in flight now lets more into events.
 func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	now, waits := time.Since(p.start), p.latency.Batch()
 	defer waits.Flush()
@@ -231,14 +232,14 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	return opened
 }
 
-// Idle tells the pool that the applier has nothing to do, so the window may grow.
+// Idle tells the pool that the applier has nothing to do, so the window (the limit on the bytes in flight) may grow.
 func (p *Pool) Idle() { p.grow((*window).idle) }
 
 // Starved tells the pool that the applier is waiting for the transactions in flight, so the window may grow up to the size of the
 // pool.
 func (p *Pool) Starved() { p.grow(func(w *window) bool { return w.starved(int(p.room.size)) }) }
 
-// grow calls by under the lock, and wakes the loop if that has opened the window.
+// grow calls the given function under the lock, and wakes the loop if that has opened the window.
 func (p *Pool) grow(by func(*window) bool) {
 	p.mu.Lock()
 	opened := by(&p.window)
@@ -284,7 +285,8 @@ func (p *Pool) Packed(id event.ID) {
 	p.filled = nil
 }
 
-// Salt makes Fill add random bytes to each transaction from now on. The state machine must be at a level that has receipts.
+// Salt makes Fill add random bytes to each transaction from now on. The state machine must be at a level that supports receipts, the
+// proofs that a message was ordered.
 func (p *Pool) Salt() {
 	var seed [32]byte
 	_, _ = crand.Read(seed[:]) // never fails

@@ -21,7 +21,7 @@ var (
 	ErrTooLarge = errors.New("command too large")
 )
 
-// submit encodes a command and adds it to the pool. It calls acquire to take room for it.
+// submit encodes a command and adds it to the pool. It calls the function acquire to reserve the command's bytes in the pool.
 func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, acquire func(cost int64) error) error {
 	if p.stopped.Load() {
 		return ErrStopped
@@ -81,8 +81,8 @@ func publishSize(cmd replica.Command) int {
 }
 
 // Submit submits a client's command; the node's own commands have a zero Key. It waits until there is room or ctx is done, but not
-// until the command is ordered: the command comes back as an Own result with the token. Clients are served fairly. Commands that one
-// goroutine submits for a client take effect in that order.
+// until the command is ordered: the command comes back to the applier's Consumer as a replica.Result that has Own set and carries the
+// token. Clients are served fairly. Commands that one goroutine submits for a client take effect in that order.
 func (p *Pool) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
 	return p.submit(from, cmd, token, func(cost int64) error { return p.room.take(ctx, from, cost) })
 }
@@ -122,7 +122,7 @@ func (p *Pool) put(from fair.Key, t *transaction) bool {
 	return idle
 }
 
-// maxBlock is the largest size of a block that commands share.
+// maxBlock is the largest size of a block of memory that holds several encoded commands.
 const maxBlock = 8 << 10
 
 // buffer is a submitter's memory for encoding commands outside the lock.

@@ -2,7 +2,7 @@ package txpool
 
 import "time"
 
-// Bounds on the small transactions in flight, in bytes with overhead.
+// Bounds on the small transactions in flight (put into an event, and not applied yet), in bytes including transactionOverhead.
 const (
 	leastWindow  = 16 << 10  // room for about 50 small messages
 	firstWindow  = 128 << 10 // the initial size
@@ -46,7 +46,8 @@ func (w *window) opens() bool {
 // idle grows the window because the applier has nothing to do, and reports whether that opened it.
 func (w *window) idle() bool { return w.grow(plentyWindow) }
 
-// starved grows a shut window, up to most, because the applier waits for transactions in flight. It reports whether that opened it.
+// starved grows a shut window, up to the given size, because the applier waits for transactions in flight. It reports whether that
+// opened it.
 func (w *window) starved(most int) bool { return w.shut && w.grow(most) }
 
 func (w *window) grow(most int) bool {
@@ -59,8 +60,9 @@ func (w *window) grow(most int) bool {
 }
 
 const (
-	// The smallest window is what floorRate, in bytes per second, transfers in the shortest flight, within these bounds. A busy
-	// computer delays flights of any size, so a smaller window would only cost throughput.
+	// The smallest bulkWindow is what floorRate, in bytes per second, transfers in the shortest flight (the time from entering an event
+	// to being applied), within these bounds. A busy computer delays flights of any size, so a smaller window would only cost
+	// throughput.
 	floorRate             = 1 << 30
 	leastFloor, mostFloor = 256 << 10, 2 << 20
 	// mostDelay bounds the delay that large transactions may add to a flight, on top of half the shortest flight.
@@ -114,8 +116,8 @@ func (w *bulkWindow) observe(flight time.Duration) {
 	}
 }
 
-// give records that bytes in flight since start were applied, and adapts the size. Within one flight the window grows by at most
-// half, or shrinks by at most a quarter.
+// give records that that many bytes, in flight since the given start time, were applied, and adapts the size. Within one flight the
+// window grows by at most half, or shrinks by at most a quarter.
 func (w *bulkWindow) give(bytes int, start, now time.Duration) {
 	w.used -= bytes
 	flight := now - start
