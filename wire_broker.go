@@ -197,5 +197,6 @@ func (i *instance) secretsDir() string { return filepath.Join(i.options.Dir, spe
 
 // These three methods forward to the bridges. The broker and the history need them before the bridges are created.
 func (i *instance) admit(m *replica.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) }
-func (i *instance) greet(clientID string) mqtt.UserProperties        { return i.bridges.Greet(clientID) }
-func (i *instance) bridgeBacklogStart(m *replica.Machine) uint64     { return i.bridges.Observe(m) }
+
+func (i *instance) greet(clientID string) mqtt.UserProperties    { return i.bridges.Greet(clientID) }
+func (i *instance) bridgeBacklogStart(m *replica.Machine) uint64 { return i.bridges.Observe(m) }

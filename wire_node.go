@@ -161,7 +161,7 @@ func (p *peers) SetPeers(r *node.PeerSet) node.Transport {
 			roster.Peers[i].Addr = ""
 		}
 	}
-	view := p.Transport.SetRoster(roster)
+	view := p.SetRoster(roster)
 	if len(r.Peers) > 1 && !p.hasPeers() {
 		close(p.firstPeer)
 	}

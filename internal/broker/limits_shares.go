@@ -13,11 +13,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// Types of package quota that are part of the broker's API.
-type (
-	Pool       = quota.Pool
-	UserLimits = quota.Limits
-)
+// Pool names a limited resource of a node.
+type Pool = quota.Pool
+
+// UserLimits bound all connections of one user on this node.
+type UserLimits = quota.Limits
 
 // A pool is a limited resource of a node. Each user may hold only a part of it, its share (docs/limits.md, "Shares of one node").
 const (

@@ -110,7 +110,6 @@ type Node struct {
 	replayed     atomic.Uint64                     // last index that was replayed
 
 	sharesComputer atomic.Bool // a connected peer runs on the same computer
-
 }
 
 // New makes a node. It does nothing before Run.

@@ -93,7 +93,8 @@ func (c *SetQuota) apply(m *Machine) Outcome {
 	return Applied
 }
 
-func (q *quota) appendKey(dst []byte) []byte   { return append(append(dst, recordQuota), q.user...) }
+func (q *quota) appendKey(dst []byte) []byte { return append(append(dst, recordQuota), q.user...) }
+
 func (q *quota) appendValue(dst []byte) []byte { return appendQuota(dst, q.user, &q.limits, NoQuota) }
 
 func (l *loader) quota() record {

@@ -373,10 +373,13 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 				}
 			},
 		}, func(w *town) bool { return w.resident("bob").subscribe("bob") }},
-		{replica.PoolQueues, func(l *replica.Limits, scale int) { l.WorkQueues = scale * 64 }, map[string]way{"joining": byFilters(asWorker, "$queue/%u%i/%u")},
+		{
+			replica.PoolQueues, func(l *replica.Limits, scale int) { l.WorkQueues = scale * 64 },
+			map[string]way{"joining": byFilters(asWorker, "$queue/%u%i/%u")},
 			func(w *town) bool {
 				return w.guest("bob").subscribe("$queue/more/bob") && w.do(&replica.SetQueue{Name: "jobs", Filter: "jobs"}).Outcome == replica.Applied
-			}},
+			},
+		},
 	} {
 		ways := maps.Clone(c.ways)
 		if ways["all ways"] = together(c.ways); c.pool == replica.PoolWaiting || c.pool == replica.PoolWaitingBytes {

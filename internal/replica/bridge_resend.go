@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// ResendPrefix, followed by a bridge's name, is the topic on which a message that the bridge could not send is published again. Only that
+// ResendPrefix and a bridge's name form the topic on which a message that the bridge could not send is published again. Only that
 // bridge reads the topic.
 const ResendPrefix = topic.ProgramPrefix + "resend/"
 

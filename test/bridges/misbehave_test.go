@@ -64,8 +64,10 @@ var misbehaviours = []misbehaviour{
 	{name: "all/loses the session", kinds: kafkaKinds, hits: hitsSession, fault: losesProducer},
 	{name: "all/loses the session", kinds: redisKinds, hits: hitsSession, fault: losesRedisState},
 
-	{name: "one/refuses", kinds: "mqtt5 streams " + kafkaKinds + webhookKinds, hits: hitsOne, fault: noFault, target: sides.Refused,
-		cause: "not authorized|WRONGTYPE|INVALID_RECORD|422"},
+	{
+		name: "one/refuses", kinds: "mqtt5 streams " + kafkaKinds + webhookKinds, hits: hitsOne, fault: noFault, target: sides.Refused,
+		cause: "not authorized|WRONGTYPE|INVALID_RECORD|422",
+	},
 	{name: "one/refuses for now", kinds: "mqtt5", hits: hitsOne, fault: refusesPublish(oneMessage, mqtt.QuotaExceeded), cause: "quota exceeded"},
 	{name: "one/refuses for now", kinds: webhookKinds, hits: hitsOne, fault: answersHTTP(oneMessage, "500 Internal Server Error"), cause: "500"},
 	{name: "one/is too large", kinds: "mqtt5", hits: hitsOne, fault: refusesPublish(oneMessage, mqtt.PacketTooLarge), cause: "too large"},
@@ -79,8 +81,10 @@ var misbehaviours = []misbehaviour{
 	{name: "one/hangs", kinds: allKinds, hits: hitsOne, fault: hangsAt(oneMessage), cause: saysSilent},
 	{name: "one/answers nonsense", kinds: allKinds, hits: hitsOne, fault: answersNonsenseAt(oneMessage), cause: saysNonsense},
 	{name: "one/is too large", kinds: "streams", hits: hitsOne, fault: limitsLength, padding: 1 << 20, cause: saysClosed + "|bulk length"},
-	{name: "one/delivers too much", kinds: brokerKinds + kafkaKinds + "streams channels", hits: hitsOneReceived, cause: "large|bytes",
-		flags: []string{"--max-packet-size", "65536"}},
+	{
+		name: "one/delivers too much", kinds: brokerKinds + kafkaKinds + "streams channels", hits: hitsOneReceived, cause: "large|bytes",
+		flags: []string{"--max-packet-size", "65536"},
+	},
 
 	{name: "source/refuses", kinds: brokerKinds, hits: hitsSource, fault: refusesFilter, cause: oneSource},
 	{name: "source/refuses", kinds: kafkaKinds, hits: hitsSource, fault: hidesTopic(oneSource), cause: oneSource},

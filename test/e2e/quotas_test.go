@@ -82,8 +82,10 @@ func TestQuotasHoldOnAllNodes(t *testing.T) {
 	says(0, "quota set eve", "at least one quota")
 	says(0, "quota set eve --sessions 1KiB", "--sessions: want a whole number")
 	for _, body := range []map[string]any{
-		{"quota": map[string]int{"sessions": 1}}, {"user": "eve"},
-		{"user": "eve", "quota": map[string]int{"session": 1}}, {"user": "eve", "quota": map[string]int{"sessions": -2}},
+		{"quota": map[string]int{"sessions": 1}},
+		{"user": "eve"},
+		{"user": "eve", "quota": map[string]int{"session": 1}},
+		{"user": "eve", "quota": map[string]int{"sessions": -2}},
 	} {
 		if code, answer := c.Nodes[0].Request(c.Nodes[0].Token(), http.MethodPut, "/v1/quotas", body); code != http.StatusBadRequest {
 			t.Errorf("%v: %d %s", body, code, answer)

@@ -21,6 +21,7 @@ type Ballots struct {
 	votes [][]event.Vote // by slot, sorted by round; guarded by mu
 }
 
+// NewBallots returns Ballots without votes, for the member in slot self of a cluster with that many members.
 func NewBallots(self, members int) *Ballots {
 	return &Ballots{
 		self: self, Enough: event.Members(members).Certifying(), Faults: event.Members(members).Faulty(),
@@ -109,6 +110,7 @@ func (b *Ballots) Signed() []event.Vote {
 // Verdict says how a node's state compares with the votes of the others.
 type Verdict int
 
+// The results of Judge.
 const (
 	Agreed   Verdict = iota // all votes match, or there are too few to tell
 	Disputed                // a member voted for another state

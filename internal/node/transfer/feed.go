@@ -23,6 +23,7 @@ type Feed struct {
 	grown   chan struct{}                // closed when events are added or the feed ends; nil: nobody waits; guarded by mu
 }
 
+// Add appends events to the feed.
 func (f *Feed) Add(events []*event.Event) {
 	if len(events) == 0 {
 		return
@@ -61,6 +62,7 @@ func (f *Feed) Forget(round uint64) {
 	}
 }
 
+// Close ends the feed.
 func (f *Feed) Close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

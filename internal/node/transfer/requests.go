@@ -34,6 +34,7 @@ type CheckpointRequest struct {
 	After  []byte            // only the records after this key; empty: all
 }
 
+// Append appends the request's encoding.
 func (r *CheckpointRequest) Append(dst []byte) []byte {
 	dst = append(dst, AskCheckpoint)
 	dst = append(dst, r.Digest[:]...)
@@ -41,6 +42,7 @@ func (r *CheckpointRequest) Append(dst []byte) []byte {
 	return append(dst, r.After...)
 }
 
+// DecodeCheckpointRequest reads what CheckpointRequest.Append has written.
 func DecodeCheckpointRequest(b []byte) (*CheckpointRequest, error) {
 	const fixed = 1 + sha256.Size + 8
 	if len(b) < fixed || b[0] != AskCheckpoint {
@@ -54,10 +56,12 @@ func DecodeCheckpointRequest(b []byte) (*CheckpointRequest, error) {
 // LogRequest asks for the events of the peer's log that were created in round Birth or later.
 type LogRequest struct{ Birth uint64 }
 
+// Append appends the request's encoding.
 func (r *LogRequest) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, AskLog), r.Birth)
 }
 
+// DecodeLogRequest reads what LogRequest.Append has written.
 func DecodeLogRequest(b []byte) (*LogRequest, error) {
 	if len(b) != 1+8 || b[0] != AskLog {
 		return nil, codec.ErrMalformed
@@ -71,6 +75,7 @@ type FeedRequest struct {
 	Pending      uint64 // the round that the asking node decides
 }
 
+// Append appends the request's encoding.
 func (r *FeedRequest) Append(dst []byte) []byte {
 	dst, _ = binary.Append(append(dst, AskFeed), binary.BigEndian, r) // fails only for types without a fixed size
 	return dst

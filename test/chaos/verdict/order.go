@@ -1,7 +1,5 @@
 package verdict
 
-import ()
-
 // first is the order in which one subscriber received messages, without duplicates.
 type first struct {
 	order    []Message
