@@ -138,7 +138,7 @@ func writeJSON(w http.ResponseWriter, status int, value any) error {
 	return nil
 }
 
-// Error is an error response. An error that wraps one is answered with its status and code, and any other error with 503.
+// Error is an error response. If a handler's error is or wraps an *Error, its status and code are sent; any other error gives 503.
 type Error struct {
 	Status    int    `json:"-"`
 	Code      string `json:"code" jsonschema:"the kind of error, such as BAD_REQUEST"`

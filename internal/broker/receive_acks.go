@@ -54,7 +54,7 @@ func (o *outbox) applyAck(take func(*session.Session[outgoing]) error) error {
 	return err
 }
 
-// WakeAcked wakes the writer after acknowledgements have made room for more messages in flight, and reports them to the stream. It does so
+// WakeAcked reports the client's acknowledgements to the stream, and wakes the writer, which may now send more messages. It does so
 // once for all acknowledgements that were read together.
 func (c *client) WakeAcked() {
 	if !c.input.acked {

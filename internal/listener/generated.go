@@ -30,9 +30,9 @@ type GeneratedConfig struct {
 	Dir     string // directory of the certificate files
 	Node    int    // the node's member number
 	Key     *ecdsa.PrivateKey
-	NoFile  bool     // the node's key was not read from a file, so Dir may be temporary; no authority is created
+	NoFile  bool     // Key did not come from a file: use only a self-signed certificate and no authority, as Dir may be temporary
 	Names   []string // host names and IP addresses
-	Machine bool     // a listener is bound to all addresses of the machine, which may change
+	Machine bool     // add the machine's current IP addresses to the certificate, because a listener is bound to all of them
 	Log     *zap.Logger
 }
 

@@ -12,7 +12,7 @@ import (
 type Disk interface {
 	// SetLevel marks the data directory, before it returns, so that releases that do not support the machine level refuse to open it.
 	SetLevel(level uint64) error
-	// SetEpoch does the same for releases that do not support epochs. SetNotes stores the encoded epoch.Notes. Both are durable when they
+	// SetEpoch(true) does the same for releases without epochs. SetNotes stores the encoded epoch.Notes. Both are durable when they
 	// return.
 	SetEpoch(later bool) error
 	SetNotes(notes []byte) error
@@ -25,11 +25,11 @@ type Disk interface {
 	Rotate() (segment uint64, err error)
 	// Commit writes a checkpoint: the changes of the state, a consensus snapshot, and the segment with which the log continues.
 	Commit(store.Checkpoint) error
-	// Trim removes the old log that a checkpoint marked Untrimmed has left behind.
+	// Trim removes the old log segments that Commit kept because Checkpoint.Untrimmed was set.
 	Trim()
 	// Damaged reports whether the state on the disk is known to need a full checkpoint.
 	Damaged() bool
-	// Purge removes everything older than the last checkpoint, and stores the number mark, which Purged returns. Aside lists the
+	// Purge removes everything older than the last checkpoint, and stores mark (an erasure's index) for Purged. Aside lists the
 	// directories into which unusable data was moved; Purge does not touch them.
 	Purge(ctx context.Context, mark uint64) error
 	Purged() uint64

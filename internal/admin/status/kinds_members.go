@@ -96,7 +96,7 @@ func (l *check) breaksRules(p *gossip.PeerStatus, seen *node.PeerStatus) bool {
 // throttledTooLong is how long this node must have rate-limited a peer before that is reported as a problem.
 const throttledTooLong = 10 * time.Second
 
-// offences describes the protocol violations of a peer since this node's start.
+// offences describes a peer's protocol violations and rate limiting since this node's start, and how long it is still blocked.
 func offences(p *gossip.PeerStatus, seen *node.PeerStatus) string {
 	var all []string
 	for _, o := range []struct {

@@ -75,7 +75,7 @@ func (s *Session[M]) finish(id uint16, state *progress) {
 type Report struct {
 	Received []uint64 // the client has sent PUBREC
 	Done     []uint64 // the client has sent its last acknowledgement, or the message was skipped
-	Refused  []uint64 // the part of Done that the client refused or was not sent; only filled after Work was called
+	Refused  []uint64 // those in Done that the client refused or that were withheld from it; only filled after Work was called
 }
 
 // Report returns the progress since the last call. Call Reported when it has been ordered.

@@ -33,7 +33,7 @@ type File struct {
 	Records  uint64            // how many records the state has
 	// HasHistory is false if the file has the format of earlier releases, which holds neither the history nor the bridges' backlog.
 	HasHistory bool
-	// History is set once the backup is read. It describes the history in the file, or the one that InstallHistory has made.
+	// History describes the history in the file after Skip or Check, and the history written to disk after InstallHistory.
 	History *history.Contents
 
 	links    []epoch.Link
