@@ -60,11 +60,14 @@ func lostNode(t *testing.T, answer func(n *Node, peer int) (io.Reader, error)) (
 	n.transport = peers
 	n.driverStatus.Store(&driver.Status{State: driver.Lost, Pending: 7, Ancient: 5})
 	var events []*event.Event
+	var mu sync.Mutex // guards events
 	var readers sync.WaitGroup
 	for _, box := range n.peers[1:] {
 		readers.Go(func() {
 			for m := range box.mail {
-				events = append(events, m.message.Events...) // one peer is read at a time
+				mu.Lock()
+				events = append(events, m.message.Events...)
+				mu.Unlock()
 			}
 		})
 	}
