@@ -32,6 +32,11 @@ func anonymousHold(t *testing.T, n *cluster.Node, pool string) int64 {
 // Bob reads a short and a large message all the same.
 func TestGreedyReadersLeaveRoom(t *testing.T) {
 	t.Parallel()
+	t.Run("local", func(t *testing.T) { greedyReadersLeaveRoom(t, func(int) string { return "" }) })
+	t.Run("persistent", func(t *testing.T) { greedyReadersLeaveRoom(t, func(i int) string { return fmt.Sprint("eve", i) }) })
+}
+
+func greedyReadersLeaveRoom(t *testing.T, clientID func(int) string) {
 	const batches, large, slow, places = 16 << 20, 256 << 10, 80, 1024
 	files := map[string]string{"users.toml": fmt.Sprintf("[users.bob]\npassword-hash = %q\n", users.Hash([]byte("secret")))}
 	c := start(t, cluster.Config{Nodes: 1, Files: files}, "--keep-stream", "1h", "--max-queued-bytes-total", fmt.Sprint(2*batches))
@@ -44,7 +49,7 @@ func TestGreedyReadersLeaveRoom(t *testing.T) {
 	var greedy []reader
 	join := func(count int, from string) {
 		for range count {
-			r := enter(t, c, "")
+			r := enter(t, c, clientID(len(greedy)))
 			r.subscribe("eve/#", from)
 			greedy = append(greedy, r)
 		}
