@@ -16,21 +16,21 @@ const (
 	connackWithin = 5 * time.Second
 	writeWithin   = 3 * time.Second
 	pongWithin    = 4 * time.Second
-	pingAfter     = time.Second // without a packet from the node
+	pingAfter     = time.Second // the client pings after this long without a packet from the node
 	answerWithin  = 8 * time.Second
 )
 
 // maxPacket is the longest packet that a client takes, in bytes.
 const maxPacket = 1 << 20
 
-// link is one connection. Only the client's goroutine uses it, except for read.
+// link is one MQTT connection to a node. Only the client's goroutine uses it, except that the method read runs in its own goroutine.
 type link struct {
 	conn     *kit.Peer
-	in       chan mqtt.Packet // closed at the end
+	in       chan mqtt.Packet // incoming packets; closed when the connection ends
 	quit     chan struct{}    // closed to end the reading goroutine
 	group    sync.WaitGroup
 	received time.Time // when the last packet arrived
-	pinged   time.Time // when a PINGREQ without an answer was sent; zero: there is none
+	pinged   time.Time // when the unanswered PINGREQ was sent; zero if no PINGREQ is unanswered
 }
 
 // open connects and exchanges CONNECT and CONNACK.
@@ -99,7 +99,7 @@ func (l *link) close() {
 	l.group.Wait()
 }
 
-// alive pings a silent node, and reports false if the answer is overdue, as it is from a frozen node.
+// alive pings a node that has been silent. It returns false if the PINGRESP is overdue, which happens when the node is paused.
 func (l *link) alive(now time.Time) bool {
 	switch {
 	case !l.pinged.IsZero() && now.Sub(l.pinged) > pongWithin:

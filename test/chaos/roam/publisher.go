@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// window is how many messages of a publisher wait for an answer at most.
+// window is the maximum number of unacknowledged messages of one publisher.
 const window = 64
 
 // Publisher publishes numbered messages at all QoS levels. After a reconnect it sends the unacknowledged ones again. Package verdict, which
@@ -19,9 +19,9 @@ type Publisher struct {
 	number uint16
 	pace   time.Duration
 
-	inFlight   []*flight // in order of their numbers
+	inFlight   []*flight // unacknowledged messages, sorted by message number
 	ids        uint16    // the latest packet identifier
-	progressed time.Time // when the last answer arrived, or nothing was in flight
+	progressed time.Time // the last time that an acknowledgement arrived or no message was in flight
 	stop       chan struct{}
 
 	sent     []verdict.Sent // guarded by mu
@@ -41,7 +41,7 @@ func NewPublisher(cfg Config, number int, pace time.Duration) *Publisher {
 	return &Publisher{roamer: newRoamer(cfg), number: uint16(number), pace: pace, stop: make(chan struct{})}
 }
 
-// Finish lets Run end when everything is answered. It is called once.
+// Finish stops publishing, so that Run returns once all messages are acknowledged. Call it only once.
 func (p *Publisher) Finish() { close(p.stop) }
 
 // Run publishes until Finish is called and then waits for the outstanding acknowledgements. It returns early if ctx ends.
@@ -80,7 +80,7 @@ func (p *Publisher) serve(ctx context.Context, l *link) (done bool) {
 	}
 }
 
-// overdue reports whether an answer is overdue. The node may be cut off, so the client tries another one.
+// overdue reports whether the client has waited too long for an acknowledgement. Its node may be cut off, so it then tries another.
 func (p *Publisher) overdue() bool {
 	if len(p.inFlight) == 0 {
 		p.progressed = time.Now()
@@ -88,7 +88,7 @@ func (p *Publisher) overdue() bool {
 	return !p.cfg.Stay && time.Since(p.progressed) > answerWithin
 }
 
-// resend retransmits what earlier connections left unacknowledged [MQTT-4.4.0-1].
+// resend retransmits the packets that were not acknowledged on earlier connections [MQTT-4.4.0-1].
 func (p *Publisher) resend(l *link) bool {
 	p.progressed = time.Now()
 	for _, f := range p.inFlight {
@@ -103,7 +103,7 @@ func (p *Publisher) resend(l *link) bool {
 	return true
 }
 
-// publish sends the next message, if there is room for one more.
+// publish sends the next message, unless too many are unacknowledged. It returns false if the connection has failed.
 func (p *Publisher) publish(l *link) bool {
 	if len(p.inFlight) >= window {
 		return true
@@ -174,7 +174,7 @@ func (p *Publisher) handle(l *link, packet mqtt.Packet) bool {
 		return false
 	case *mqtt.Pingresp:
 	default:
-		p.complainNow("%s comes to a publisher", packet.Type())
+		p.complainNow("a publisher received an unexpected %s", packet.Type())
 	}
 	return true
 }
@@ -184,7 +184,7 @@ func (p *Publisher) answer(id uint16, qos byte, code mqtt.ReasonCode) {
 	p.progressed = time.Now()
 	f := p.find(id)
 	if f == nil || f.qos != qos || f.received {
-		p.complainNow("an answer at QoS %d for identifier %d, which waits for none", qos, id)
+		p.complainNow("unexpected acknowledgement at QoS %d for packet identifier %d", qos, id)
 		return
 	}
 	p.mu.Lock()
@@ -206,7 +206,7 @@ func (p *Publisher) complete(id uint16) {
 	p.progressed = time.Now()
 	f := p.find(id)
 	if f == nil || !f.received {
-		p.complainNow("PUBCOMP for identifier %d, which waits for none", id)
+		p.complainNow("unexpected PUBCOMP for packet identifier %d", id)
 		return
 	}
 	p.forget(f)
@@ -216,7 +216,7 @@ func (p *Publisher) forget(f *flight) {
 	p.inFlight = slices.DeleteFunc(p.inFlight, func(g *flight) bool { return g == f })
 }
 
-// Count returns how many messages were published, and how many of these are answered. At QoS 0 there is no answer.
+// Count returns how many messages were published, and how many of them got a PUBACK or PUBREC. Messages at QoS 0 get neither.
 func (p *Publisher) Count() (sent, answered int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

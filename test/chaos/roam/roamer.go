@@ -21,10 +21,10 @@ type Config struct {
 	Load    Load
 	Version mqtt.Version
 	Seed    uint64
-	Hop     time.Duration // mean time until it leaves a node by itself; 0: it does not
-	Home    int           // the node that it connects to first
-	Stay    bool          // it never gives up on that node, and connects to no other
-	Wills   int           // the publisher number under which the client's wills are recorded; 0: it has no wills
+	Hop     time.Duration // mean time until the client moves to another node voluntarily; 0 means never
+	Home    int           // the node that the client connects to first
+	Stay    bool          // the client never leaves the Home node, even if that node stops answering
+	Wills   int           // the publisher number under which the client's wills are recorded; 0 if the client sets no wills
 }
 
 // retryAfter is how long a client waits before it tries another node.
@@ -33,18 +33,18 @@ const retryAfter = 100 * time.Millisecond
 // sessionExpiry is how long sessions last without a connection, in seconds.
 const sessionExpiry = 24 * 3600
 
-// roamer is what publishers and subscribers have in common.
+// roamer is the part that publishers and subscribers share: it connects, moves between nodes and records the connections.
 type roamer struct {
 	cfg  Config
 	rng  *rand.Rand
-	node int       // the one to connect to next
-	hop  time.Time // when to leave; zero: not by itself
+	node int       // the node to connect to next
+	hop  time.Time // when to leave the current node voluntarily; zero means never
 
 	mu         sync.Mutex
 	conns      []verdict.Conn // guarded by mu
 	wills      []verdict.Sent // one for each CONNECT; guarded by mu
 	complaints []string       // guarded by mu
-	goodbyes   map[string]int // refused CONNECTs and DISCONNECTs by reason; guarded by mu
+	goodbyes   map[string]int // counts refusals and DISCONNECTs from nodes, by reason; guarded by mu
 }
 
 func newRoamer(cfg Config) roamer {
@@ -138,12 +138,12 @@ func (c *roamer) handleDisconnect(p *mqtt.Disconnect) {
 	switch p.Code {
 	case mqtt.ServerShuttingDown, mqtt.SessionTakenOver, mqtt.ServerUnavailable, mqtt.ServerBusy:
 	default:
-		c.complain("node %d says %s", c.node, p.Code)
+		c.complain("node %d sent DISCONNECT with the unexpected reason %s", c.node, p.Code)
 	}
 }
 
-// leaves reports whether the client leaves its node now, because the node is silent or it is time to move. When it moves, it sometimes
-// sends DISCONNECT.
+// leaves reports whether the client should drop its connection now, because the node does not answer or the time in c.hop has come. In the
+// second case it sometimes sends DISCONNECT first.
 func (c *roamer) leaves(l *link) bool {
 	now := time.Now()
 	if c.cfg.Stay {
@@ -175,7 +175,7 @@ func (c *roamer) Goodbyes() map[string]int {
 	return maps.Clone(c.goodbyes)
 }
 
-// makeWill returns the will for the next CONNECT. Whether it must be published is known only after the CONNACK.
+// makeWill creates and records the will for the next CONNECT. The test expects the will to be published only if that CONNECT succeeds.
 func (c *roamer) makeWill() *mqtt.Will {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -187,7 +187,7 @@ func (c *roamer) makeWill() *mqtt.Will {
 	return &mqtt.Will{Topic: s.topic, Payload: c.cfg.Load.payload(m), QoS: s.qos, Retain: s.retain}
 }
 
-// promiseWill records whether the latest will must be published. The caller holds mu.
+// promiseWill sets the fate of the latest will: Acknowledged if it must be published, Unanswered if it may be. The caller holds mu.
 func (c *roamer) promiseWill(fate verdict.Fate) {
 	if len(c.wills) > 0 {
 		c.wills[len(c.wills)-1].Fate = fate
@@ -202,7 +202,7 @@ func (c *roamer) disconnect(l *link) error {
 	return l.send(&mqtt.Disconnect{})
 }
 
-// Wills returns the client's wills as the record of a publisher.
+// Wills returns the client's wills as if they were the messages of a separate publisher, so that package verdict can check them.
 func (c *roamer) Wills() verdict.Publisher {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,21 +13,21 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// Filter is what the subscribers subscribe to, and publishers publish to.
+// Filter is the topic filter of all subscribers. It matches every topic that the publishers use.
 const Filter = "chaos/#"
 
-// Subscriber subscribes to everything and writes down what comes.
+// Subscriber subscribes to all messages of the test and records each one that it receives.
 type Subscriber struct {
 	roamer
 	qos        byte
 	filter     string
-	held       map[uint16]bool // packet identifiers at QoS 2 that PUBREL has not released
+	held       map[uint16]bool // packet identifiers of received QoS 2 messages that still await their PUBREL
 	subscribed bool
 	ready      chan struct{} // closed once it has subscribed
 
 	got      []verdict.Delivery // guarded by mu
-	seen     [][]bool           // by publisher and number; guarded by mu
-	distinct int                // messages that have come, without repetitions; guarded by mu
+	seen     [][]bool           // whether a message has arrived, indexed by publisher and message number; guarded by mu
+	distinct int                // number of messages received, not counting duplicates; guarded by mu
 }
 
 // NewSubscriber returns a subscriber at a QoS of 1 or 2.
@@ -91,7 +91,7 @@ func (s *Subscriber) handle(l *link, packet mqtt.Packet) bool {
 		return false
 	case *mqtt.Pingresp:
 	default:
-		s.complainNow("%s comes to a subscriber", packet.Type())
+		s.complainNow("a subscriber received an unexpected %s", packet.Type())
 	}
 	return true
 }
@@ -136,7 +136,7 @@ func (s *Subscriber) note(p *mqtt.Publish) {
 	s.mark(m)
 }
 
-// mark counts a message that has not come before; mu is held.
+// mark records that m has arrived, and counts it unless it is a duplicate. The caller holds mu.
 func (s *Subscriber) mark(m verdict.Message) {
 	for len(s.seen) <= int(m.Publisher) {
 		s.seen = append(s.seen, nil)
@@ -151,14 +151,14 @@ func (s *Subscriber) mark(m verdict.Message) {
 	}
 }
 
-// Count returns how many messages have come, with and without repetitions.
+// Count returns how many messages have arrived, with and without duplicates.
 func (s *Subscriber) Count() (all, distinct int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.got), s.distinct
 }
 
-// Has tells whether a message has come.
+// Has reports whether the subscriber has received m.
 func (s *Subscriber) Has(m verdict.Message) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -178,8 +178,8 @@ func (s *Subscriber) History() verdict.Subscriber {
 // quietPeriod is how long a node must be silent before its retained messages count as complete.
 const quietPeriod = 500 * time.Millisecond
 
-// Retained asks the node at an address what is retained on each topic. It waits for as many messages as are expected,
-// until ctx ends.
+// Retained returns the retained message of each topic on the node at addr. It waits until at least the expected number have arrived and no
+// more follow, or until ctx ends.
 func Retained(ctx context.Context, addr string, load Load, expected int) (map[string]verdict.Message, error) {
 	var mu sync.Mutex
 	kept := map[string]verdict.Message{}

@@ -17,7 +17,7 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// World is what clients know of the cluster.
+// World holds the nodes' addresses and restart counts, which all clients share.
 type World struct {
 	addrs []string
 	boots []atomic.Int32 // how often each node was started again
@@ -28,8 +28,8 @@ func NewWorld(addrs []string) *World {
 	return &World{addrs: addrs, boots: make([]atomic.Int32, len(addrs))}
 }
 
-// Booted records that a node's process has ended, so that new connections count as those of the next process. It returns the Conn that
-// clients recorded for the old one.
+// Booted records that a node's process has ended, so that later connections are attributed to the node's next process. It returns the Conn
+// value that identifies connections to the ended process.
 func (w *World) Booted(node int) verdict.Conn {
 	return verdict.Conn{Node: node, Boot: int(w.boots[node].Add(1)) - 1}
 }
@@ -51,7 +51,7 @@ const (
 	large    = 64<<10 - 1 // the limit for a will
 )
 
-// spec is a message without its payload.
+// spec holds the attributes of a message, from which its payload can be built.
 type spec struct {
 	topic  string
 	qos    byte
@@ -60,7 +60,7 @@ type spec struct {
 	offset int // where in the variable "filling" the payload's padding starts
 }
 
-// spec returns what the message is like.
+// spec derives the attributes of m from the seed.
 func (l Load) spec(m verdict.Message) spec {
 	rng := rand.New(rand.NewPCG(l.Seed, uint64(m.Publisher)<<32|uint64(m.Number)))
 	s := spec{
@@ -80,7 +80,7 @@ func (l Load) spec(m verdict.Message) spec {
 		s.size = l.Size
 	}
 	if s.qos == 0 {
-		s.retain = false // it may be lost, so the test could not know what must be retained
+		s.retain = false // a QoS 0 message may be lost, so the test could not know which message must be retained
 	}
 	if s.retain {
 		s.topic = fmt.Sprintf("chaos/kept/%d/%d", m.Publisher, rng.IntN(5))
@@ -88,7 +88,7 @@ func (l Load) spec(m verdict.Message) spec {
 	return s
 }
 
-// filling is what payloads are filled with, from any offset in its first half on.
+// filling holds random bytes for padding payloads. A payload's padding starts at some offset in the first half.
 var filling = func() []byte {
 	rng := rand.New(rand.NewPCG(0, 0))
 	b := make([]byte, 4*large)
@@ -98,7 +98,7 @@ var filling = func() []byte {
 	return b
 }()
 
-// sent returns what is known of the message before it is sent.
+// sent returns the publisher's initial record of the message, before it is sent.
 func (s spec) sent() verdict.Sent {
 	sent := verdict.Sent{QoS: s.qos}
 	if s.retain {
@@ -120,7 +120,7 @@ func (l Load) parse(payload []byte) (m verdict.Message, err error) {
 		return m, fmt.Errorf("payload %.32q: %w", payload, err)
 	}
 	if !bytes.Equal(payload, l.payload(m)) {
-		return m, fmt.Errorf("%s has come in another shape, %d bytes: %.32q", m, len(payload), payload)
+		return m, fmt.Errorf("%s arrived with a wrong payload of %d bytes: %.32q", m, len(payload), payload)
 	}
 	return m, nil
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// catchUpWithin is how long a node may take until it is ready. One that has lost minutes of the history has much to verify.
+// catchUpWithin is how long a node may take to become ready. It is long because a node may have to verify minutes of lost history.
 const catchUpWithin = 5 * kit.Patience
 
 // AwaitReady waits until all nodes are ready, and logs the reasons that they give for not being ready.
@@ -44,19 +44,19 @@ func (s *Trial) AwaitProgress(on ...int) {
 		sent[p], _ = p.Count()
 	}
 	for p, number := range sent {
-		s.Until("order goes on", func() bool { return p.Passed(number) })
+		s.Until("a new message is acknowledged", func() bool { return p.Passed(number) })
 	}
-	s.Logf("order goes on after %.3fs %v", time.Since(start).Seconds(), on)
+	s.Logf("new messages are acknowledged after %.3fs %v", time.Since(start).Seconds(), on)
 }
 
-// from returns the publishers that began on these nodes, or all.
+// from returns the publishers that started on the given nodes, or all publishers if no node is given.
 func (s *Trial) from(nodes []int) []*roam.Publisher {
 	return slices.DeleteFunc(slices.Clone(s.publishers), func(p *roam.Publisher) bool {
 		return len(nodes) > 0 && !slices.Contains(nodes, p.Home())
 	})
 }
 
-// AssertStalls fails the test if a publisher on these nodes gets an answer while f runs. It first lets answers in transit arrive.
+// AssertStalls fails the test if a publisher on the given nodes gets an acknowledgement while f runs. It waits for those in transit first.
 func (s *Trial) AssertStalls(f func(), on ...int) {
 	s.t.Helper()
 	time.Sleep(500 * time.Millisecond)
@@ -109,7 +109,7 @@ func (s *Trial) AwaitAncient() {
 		}
 		return true
 	})
-	s.Logf("what was lost is ancient")
+	s.Logf("lost events are ancient")
 }
 
 // AwaitOneStream compares each node with the first one, and fails if their stream hashes differ at the same index. It polls until it has
@@ -117,7 +117,7 @@ func (s *Trial) AwaitAncient() {
 func (s *Trial) AwaitOneStream() {
 	s.t.Helper()
 	nodes := s.Present()
-	marks := make([]map[uint64]string, len(nodes)) // by node and index: the hash
+	marks := make([]map[uint64]string, len(nodes)) // the stream hashes seen so far, by node and stream index
 	for i := range marks {
 		marks[i] = map[uint64]string{}
 	}
@@ -136,7 +136,7 @@ func (s *Trial) AwaitOneStream() {
 	})
 }
 
-// sameStream tells whether two nodes were seen at one index, and fails if their hashes differ there.
+// sameStream reports whether two nodes' hashes, keyed by stream index, share an index. It fails the test if they differ at one.
 func (s *Trial) sameStream(a, b map[uint64]string) (same bool) {
 	s.t.Helper()
 	for index, hash := range a {
@@ -170,7 +170,7 @@ func (s *Trial) awaitRest() {
 // AwaitStatus polls a node's /status until it answers.
 func (s *Trial) AwaitStatus(node int) (status cluster.Status) {
 	s.t.Helper()
-	s.Until("a node says how it is doing", func() bool {
+	s.Until("a node answers /status", func() bool {
 		var err error
 		status, err = s.Status(node)
 		return err == nil

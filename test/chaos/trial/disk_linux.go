@@ -16,7 +16,7 @@ import (
 // diskSize is the size of a node's file system. Its image is a sparse file.
 const diskSize = 2 << 30
 
-// CanMount returns why nodes cannot have file systems of their own here, or nil. It takes root, loop devices and mkfs.ext4.
+// CanMount returns an error if this machine cannot give each node its own file system. That requires root, loop devices and mkfs.ext4.
 func CanMount(t testing.TB) error {
 	dir := filepath.Join(t.TempDir(), "disk")
 	if err := mount(dir); err != nil {
@@ -43,7 +43,7 @@ func mountDisks(t testing.TB, nodes int) string {
 	return base
 }
 
-// mount makes a directory with an empty ext4 file system on it.
+// mount creates the directory dir and mounts an empty ext4 file system on it.
 func mount(dir string) error {
 	image := dir + ".img"
 	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(image, nil, 0o600), os.Truncate(image, diskSize)); err != nil {
@@ -60,7 +60,7 @@ func mount(dir string) error {
 	return os.Remove(filepath.Join(dir, "lost+found"))
 }
 
-// HarmDisk injects a fault of DiskKinds into a node until mend is called, or the test ends.
+// HarmDisk injects a disk fault, one of DiskKinds, into a node. The fault lasts until mend is called or the test ends.
 func (s *Trial) HarmDisk(kind string, node int) (mend func()) {
 	s.t.Helper()
 	if !s.config.Disks {
@@ -94,14 +94,14 @@ func Fill(t testing.TB, dir string) (remove func()) {
 		}
 	}
 	return func() {
-		if err := os.Remove(file.Name()); err != nil && !errors.Is(err, os.ErrNotExist) { // the node may have set its data aside
+		if err := os.Remove(file.Name()); err != nil && !errors.Is(err, os.ErrNotExist) { // the node may have moved its data directory
 			t.Error(err)
 		}
 	}
 }
 
-// freeze makes each write to the file system at a mount point hang. A process that waits for such a write cannot be killed, so a shell
-// thaws the file system, even if the test itself is killed.
+// freeze makes all writes to the file system mounted at dir hang until thaw is called. A process that hangs in such a write cannot be
+// killed, so the file system must never stay frozen. A separate shell therefore unfreezes it, even if the test is killed.
 func freeze(t testing.TB, dir string) (thaw func()) {
 	t.Helper()
 	const script = `trap '' INT TERM HUP PIPE; mountpoint -q "$1" && fsfreeze -f "$1" || exit; echo frozen; read _; fsfreeze -u "$1"`

@@ -9,7 +9,7 @@ import (
 
 var errNoDisks = errors.New("faults of disks need Linux")
 
-// CanMount returns why nodes cannot have file systems of their own here.
+// CanMount always returns an error, because nodes can have their own file systems only on Linux.
 func CanMount(testing.TB) error { return errNoDisks }
 
 func mountDisks(t testing.TB, _ int) string {
@@ -17,7 +17,7 @@ func mountDisks(t testing.TB, _ int) string {
 	return ""
 }
 
-// HarmDisk fails the test.
+// HarmDisk fails the test, because disk faults need Linux.
 func (s *Trial) HarmDisk(string, int) (mend func()) {
 	s.t.Fatal(errNoDisks)
 	return nil

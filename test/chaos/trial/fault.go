@@ -13,15 +13,15 @@ import (
 const (
 	Kill     = "kill"     // a node is killed and started again
 	Freeze   = "freeze"   // a node is paused, and resumed later
-	Cut      = "cut"      // links between nodes carry nothing
+	Cut      = "cut"      // links between nodes drop all packets
 	Wipe     = "wipe"     // a node is killed, and its data directory emptied
-	Rollback = "rollback" // a node is killed, and its data directory is as it was at some earlier time
+	Rollback = "rollback" // a node is killed, and its data directory is replaced with an earlier backup
 	KillAll  = "killall"  // all nodes are killed at once
 	Full     = "full"     // a node's disk is full
 	Hang     = "hang"     // each write to a node's disk hangs
 )
 
-// Kinds are the kinds of faults that any trial can have, DiskKinds those that need Config.Disks.
+// Kinds lists the kinds of faults that work in any trial. DiskKinds lists the kinds that need Config.Disks.
 var (
 	Kinds     = []string{Kill, Freeze, Cut, Wipe, Rollback, KillAll}
 	DiskKinds = []string{Full, Hang}
@@ -29,11 +29,11 @@ var (
 
 // The ways in which links are cut.
 const (
-	alone  = "alone"  // one node from all others
+	alone  = "alone"  // one node is cut off from all others
 	deaf   = "deaf"   // nothing reaches one node
 	mute   = "mute"   // nothing leaves one node
-	pair   = "pair"   // two nodes from each other
-	halves = "halves" // one half of the nodes from the other
+	pair   = "pair"   // two nodes are cut off from each other
+	halves = "halves" // one half of the nodes is cut off from the other half
 )
 
 var cuts = []string{alone, deaf, mute, pair, halves}
@@ -43,15 +43,15 @@ const (
 	shortest          = 100 * time.Millisecond
 	longest           = 10 * time.Second
 	longestInShortRun = 6 * time.Second
-	longestDisk       = time.Minute // a disk hangs for so long, and is full for up to half of it
+	longestDisk       = time.Minute // a Hang fault lasts this long, and a Full fault up to half as long
 )
 
 // Fault is one fault to inject.
 type Fault struct {
 	Kind  string
-	Order []int         // all nodes; the fault hits the first one, or the first half
-	Lasts time.Duration // until the node is restarted or resumed, or the links are restored
-	way   string        // which links a Cut cuts
+	Order []int         // all nodes in some order; the fault hits the first node, or the first two or the first half for some cuts
+	Lasts time.Duration // time until the node is restarted or resumed, or its links or disk work again
+	way   string        // for the kind Cut: which links are cut, one of the values in cuts
 	copy  bool          // also back up the data directory while the node is down
 }
 
@@ -70,7 +70,7 @@ func draw(rng *rand.Rand, kinds []string, nodes []int, longest time.Duration) Fa
 		f.Lasts = shortest + time.Duration(rng.Int64N(int64(longestDisk/2)))
 	case slices.Contains([]string{Freeze, Cut, Full, Hang}, f.Kind):
 		f.Lasts = shortest + time.Duration(rng.Int64N(int64(longest-shortest)))
-	default: // half of the nodes come back at once
+	default: // in half of the cases a killed node is restarted at once
 		f.Lasts = time.Duration(rng.Int64N(int64(longest/3))) * time.Duration(rng.IntN(2))
 	}
 	return f
@@ -122,7 +122,7 @@ func (s *Trial) InjectFor(lasts time.Duration, kinds []string) {
 	s.t.Logf("seed %d: %v", s.config.Seed, counts)
 }
 
-// Inject lets a fault happen and waits until all nodes are ready again.
+// Inject injects a fault, and waits until it is over and all nodes are ready again.
 func (s *Trial) Inject(f Fault) {
 	s.t.Helper()
 	s.harm(f)
@@ -132,7 +132,7 @@ func (s *Trial) Inject(f Fault) {
 	}
 }
 
-// harm lets a fault happen, and returns when it is over.
+// harm injects a fault, and returns when it is over.
 func (s *Trial) harm(f Fault) {
 	s.t.Helper()
 	s.Logf("%s", f)
@@ -182,7 +182,7 @@ func (s *Trial) spoil(f Fault) {
 	}
 }
 
-// cut cuts links.
+// cut cuts the links that f.way and f.Order select.
 func (s *Trial) cut(f Fault) {
 	node, n := f.Order[0], s.Network
 	switch f.way {
@@ -204,7 +204,7 @@ func (s *Trial) cut(f Fault) {
 	}
 }
 
-// Kill kills nodes at once.
+// Kill kills the given nodes at the same time.
 func (s *Trial) Kill(nodes ...int) {
 	s.t.Helper()
 	s.Cluster.Kill(nodes...)
@@ -223,7 +223,7 @@ func (s *Trial) Stop(i int) {
 	s.world.Booted(i)
 }
 
-// Restart starts nodes again that have ended.
+// Restart restarts the given nodes, whose processes must have ended.
 func (s *Trial) Restart(nodes ...int) {
 	s.t.Helper()
 	for _, i := range nodes {

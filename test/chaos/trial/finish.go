@@ -58,11 +58,11 @@ func (s *Trial) AssertSound() {
 	for _, i := range s.Present() {
 		status := s.AwaitStatus(i)
 		if n := status.Node.Disputes; n > 0 {
-			s.t.Fatalf("node %d counts %d votes by which the nodes' states differ", i, n)
+			s.t.Fatalf("node %d has seen %d votes that disagree about the state", i, n)
 		}
 		for _, p := range status.Peers {
 			if p.Malformed+p.Breaches > 0 || p.KeptAway > 0 {
-				s.t.Fatalf("to node %d another one misbehaves: %+v", i, p)
+				s.t.Fatalf("node %d reports a misbehaving peer: %+v", i, p)
 			}
 		}
 	}
@@ -75,11 +75,11 @@ func (s *Trial) AssertSound() {
 	}
 }
 
-// unsound lists what a node logs if it crashes or its state differs. The logs are searched because counters reset at each start.
+// unsound lists the texts that a node logs if it crashes or its state differs. Counters are not enough, as a restart resets them.
 var unsound = []string{"panic:", "fatal error:", "members disagree about the state", "the state differs from that of the other members"}
 
-// drain stops the publishers, and waits until the subscribers have all acknowledged messages. The verdict later lists those that are
-// missing.
+// drain stops the publishers, and waits until the subscribers have received every message that the cluster acknowledged. Package verdict
+// later lists any messages that are still missing.
 func (s *Trial) drain() {
 	s.t.Helper()
 	for _, p := range s.publishers {
@@ -94,12 +94,12 @@ func (s *Trial) drain() {
 	case <-ended:
 	case <-time.After(kit.Patience):
 		s.describe()
-		s.t.Fatalf("publishers wait for answers after %v", kit.Patience)
+		s.t.Fatalf("publishers still wait for answers after %v", kit.Patience)
 	}
 	promised := s.promised()
 	if !kit.Comes(kit.Patience, func() bool { return s.received(promised) }) {
 		s.describe()
-		s.t.Errorf("subscribers wait for messages after %v", kit.Patience)
+		s.t.Errorf("subscribers still wait for messages after %v", kit.Patience)
 	}
 }
 
@@ -115,7 +115,7 @@ func (s *Trial) promised() (all []verdict.Message) {
 	return all
 }
 
-// received tells whether all of these messages have come to each subscriber, and to some member of the group.
+// received reports whether each message has reached every subscriber and at least one member of the shared subscription.
 func (s *Trial) received(messages []verdict.Message) bool {
 	for _, m := range messages {
 		has := func(r *roam.Subscriber) bool { return r.Has(m) }
@@ -151,7 +151,7 @@ func (s *Trial) publishersAndWills() (all []verdict.Publisher) {
 	return all
 }
 
-// retained asks all nodes what they retain.
+// retained returns the retained messages of each node, by topic.
 func (s *Trial) retained() []map[string]verdict.Message {
 	s.t.Helper()
 	topics := map[string]bool{}

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Logf writes down what happens.
+// Logf adds a timestamped line to the trial's log. The line is printed at once with -v, and otherwise only if the test fails.
 func (s *Trial) Logf(format string, args ...any) {
 	s.t.Helper()
 	event := fmt.Sprintf("%8.3fs ", time.Since(s.began).Seconds()) + fmt.Sprintf(format, args...)
@@ -22,10 +22,10 @@ func (s *Trial) Logf(format string, args ...any) {
 	}
 }
 
-// shownEvents is how many of the last events a failed test prints.
+// shownEvents is how many lines from the end of the trial's log a failed test prints.
 const shownEvents = 40
 
-// reportFailure prints the last events if the test has failed, and writes all of them to the cluster's directory.
+// reportFailure prints the end of the trial's log if the test has failed, and writes the whole log to the cluster's directory.
 func (s *Trial) reportFailure() {
 	if !s.t.Failed() {
 		return

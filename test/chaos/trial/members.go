@@ -16,8 +16,8 @@ const Members = "members"
 // changeEvery is the time from one change of members until the next is due. A due change waits until the current fault is over.
 const changeEvery = 15 * time.Second
 
-// changeMembers makes a random change of members that leaves at least as many as the cluster started with. If the list "kinds" is not
-// empty, a fault of one of those kinds hits the old members at about the same time.
+// changeMembers adds, removes or replaces random members, without letting the cluster shrink below its initial size. If the parameter
+// "kinds" is not empty, a fault of one of those kinds hits the old members at about the same time as they approve the change.
 func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Duration) {
 	s.t.Helper()
 	old := s.Present()
@@ -36,7 +36,7 @@ func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Durat
 	s.Join(book, join...)
 	lead := time.Duration(rng.Int64N(int64(600*time.Millisecond))) - 400*time.Millisecond // by how much the fault precedes the approvals
 	if rng.IntN(2) == 0 {
-		time.Sleep(longest / 3) // the newcomers are ready first
+		time.Sleep(longest / 3) // give the new members time to start before the change is approved
 	}
 	approved := make(chan bool, 1)
 	go func() {
@@ -50,14 +50,14 @@ func (s *Trial) changeMembers(rng *rand.Rand, kinds []string, longest time.Durat
 	if len(kinds) > 0 {
 		time.Sleep(-lead)
 		f := draw(rng, kinds, old, longest)
-		if f.Kind != Cut && f.Kind != KillAll && slices.Contains(leave, f.Order[0]) { // it may have ended by now
+		if f.Kind != Cut && f.Kind != KillAll && slices.Contains(leave, f.Order[0]) { // a removed node may already have exited
 			f.Kind = Kill
 		}
 		s.harm(f)
 	}
 	if !<-approved {
 		s.describe()
-		s.t.Fatal("the next list does not come into force")
+		s.t.Fatal("the new member list did not take effect")
 	}
 	for _, i := range leave {
 		s.retire(i)
@@ -77,7 +77,7 @@ func command(addrs []string, leave []int) []string {
 	return args
 }
 
-// replace gives a member a new key. A dead member gets an empty disk, and any other keeps its data. All other members must be running.
+// replace gives a member a new key. If dead is set, it first kills the node and wipes its data. All other members must be running.
 func (s *Trial) replace(node int, others []int, dead bool) {
 	s.t.Helper()
 	s.Logf("members %v: %d is replaced, dead: %v", s.Present(), node, dead)

@@ -23,17 +23,17 @@ import (
 // NodeTimeout is the --node-timeout of a trial's nodes, unless Config.Flags sets another.
 const NodeTimeout = time.Second
 
-// Config configures a trial. The comments give the defaults of zero fields.
+// Config configures a trial. A field that is zero gets the default in its comment.
 type Config struct {
 	cluster.Config
-	Publishers  int           // 8
-	Subscribers int           // 6
-	Pace        time.Duration // between two messages of a publisher; 40 ms
-	Hop         time.Duration // mean time until a client leaves a node by itself; 10 s
-	Size        int           // bytes of each message; 0: various
-	Stay        bool          // clients never leave, and each stays with its node
+	Publishers  int           // default 8
+	Subscribers int           // default 6
+	Pace        time.Duration // time between two messages of a publisher; default 40 ms
+	Hop         time.Duration // mean time until a client moves to another node voluntarily; default 10 s
+	Size        int           // size of each message in bytes; by default sizes are random
+	Stay        bool          // each client stays on its first node, even if that node stops answering
 	Disks       bool          // each node has a file system of its own, which the faults of DiskKinds need; see CanMount
-	Work        bool          // each node has workers of a queue and of a shared subscription, and there is a webhook bridge
+	Work        bool          // also run workers for a queue and a shared subscription on each node, and a webhook bridge; see work.go
 }
 
 // Trial is a cluster behind a network that can be made faulty, with clients that move between nodes.
@@ -46,16 +46,16 @@ type Trial struct {
 	load   roam.Load
 
 	subscribers []*roam.Subscriber
-	members     []*roam.Subscriber // of a shared subscription
+	members     []*roam.Subscriber // the clients in the shared subscription
 	publishers  []*roam.Publisher
-	publishing  sync.WaitGroup // the publishers' Run
-	receiving   sync.WaitGroup // the subscribers' and members' Run
+	publishing  sync.WaitGroup // waits for the publishers' Run methods
+	receiving   sync.WaitGroup // waits for the Run methods of subscribers and members
 	stopClients context.CancelFunc
 	work        *work // nil without Config.Work
 
 	killed  map[verdict.Conn]bool // the processes that were killed
-	backups map[int]func()        // by node: puts back its data directory as it was once
-	events  []string              // what has happened, with times
+	backups map[int]func()        // by node: a function that restores the latest backup of its data directory
+	events  []string              // the lines written by Logf
 	changes uint64                // how often the members have changed
 	waits   []time.Duration       // how long each wait for all nodes to be ready took
 }
@@ -73,7 +73,7 @@ func Start(t testing.TB, config Config) *Trial {
 		config.Hop = 10 * time.Second
 	}
 	config.Behind, config.Keep = true, true
-	// A short timeout makes the cluster declare nodes dead that only hang or are cut off.
+	// The node timeout is short, so that the cluster declares a node dead even when it is only paused or cut off for a moment.
 	config.Flags = append([]string{"--connect-timeout", "3s", "--node-timeout", NodeTimeout.String()}, config.Flags...)
 	s := &Trial{t: t, config: config, killed: map[verdict.Conn]bool{}, backups: map[int]func(){}, began: time.Now()}
 	t.Cleanup(s.reportFailure)

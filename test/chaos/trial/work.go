@@ -19,7 +19,7 @@ import (
 	"github.com/foxmq/foxmq/test/sides"
 )
 
-// Each job is a message that must arrive at least once in each of these ways: by a queue, a shared subscription and a bridge.
+// A job is a test message that must arrive at least once by each of three routes, called ways: a queue, a shared subscription, a bridge.
 const (
 	byQueue  = "$queue/work/work/#"
 	byShare  = "$share/work/work/#"
@@ -29,8 +29,8 @@ const (
 var ways = []string{byQueue, byShare, byBridge}
 
 const (
-	jobEvery  = 100 * time.Millisecond // from each node
-	visitTime = 2 * time.Second        // that a worker stays on another node before it tries its own again
+	jobEvery  = 100 * time.Millisecond // interval between the jobs published on one node
+	visitTime = 2 * time.Second        // how long a worker stays on another node before it tries its home node again
 )
 
 // work publishes jobs on all nodes, and records when they are done. Its workers never leave a node that hangs, so the cluster itself
@@ -42,8 +42,8 @@ type work struct {
 	stopWorkers func() // ends the workers
 
 	mu      sync.Mutex
-	jobs    []job                   // the acknowledged ones, in that order; guarded by mu, as all below
-	done    map[[2]string]time.Time // by way and job
+	jobs    []job                   // acknowledged jobs, in order of acknowledgement; mu guards this field and those below
+	done    map[[2]string]time.Time // when a job first arrived, keyed by way and job name
 	outages []outage
 }
 
@@ -84,7 +84,7 @@ func (s *Trial) startWork() {
 	}
 }
 
-// applyBridges puts a configuration in force, as soon as the cluster is at a level with bridges.
+// applyBridges runs "foxmq bridge apply" with config. It retries, because the cluster's machine level may not support bridges yet.
 func (s *Trial) applyBridges(config string) {
 	s.t.Helper()
 	file := filepath.Join(s.t.TempDir(), "bridges.toml")
@@ -151,7 +151,7 @@ func (w *work) feed(ctx context.Context, node int) {
 	}
 }
 
-// dial returns nil if the client is not admitted soon.
+// dial connects a client to addr. It returns nil if that fails or takes more than three seconds.
 func dial(ctx context.Context, addr string, o client.Options) *client.Client {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -162,7 +162,7 @@ func dial(ctx context.Context, addr string, o client.Options) *client.Client {
 	return c
 }
 
-// finish records that a job was done in one way.
+// finish records that the named job has arrived by the given way.
 func (w *work) finish(way, name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -197,7 +197,7 @@ func (w *work) acknowledged() []job {
 	return slices.Clip(w.jobs)
 }
 
-// undone describes those of the jobs that have not been done in each way.
+// undone returns a line for each job and each way by which that job has not arrived yet.
 func (w *work) undone(jobs []job) (list []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -239,8 +239,7 @@ func (s *Trial) finishWork() {
 	s.applyBridges("")
 }
 
-// LongestWait returns the longest time from a job's acknowledgement until it was done, without the outages in between. It is
-// called after Finish.
+// LongestWait returns the longest time from a job's acknowledgement to its arrival, not counting outages. Call it after Finish.
 func (s *Trial) LongestWait() (longest time.Duration) {
 	s.t.Helper()
 	w := s.work

@@ -3,12 +3,12 @@ package verdict
 // first is the order in which one subscriber received messages, without duplicates.
 type first struct {
 	order    []Message
-	position [][]int32 // by publisher and number: the position in order, starting at 1; 0 if it did not arrive
+	position [][]int32 // by publisher and message number: the message's position in the field "order", from 1; 0 if it did not arrive
 }
 
 func (f *first) of(m Message) int32 { return f.position[m.Publisher][m.Number] }
 
-// firsts takes the repetitions out of what the subscribers received.
+// firsts returns the order in which each subscriber first received the messages. It reports messages that nobody published.
 func (h *History) firsts(r *Report) []first {
 	all := make([]first, len(h.Subscribers))
 	for i := range all {
@@ -52,7 +52,7 @@ func (h *History) checkMessage(r *Report, m Message, firsts []first) {
 		r.fault(Lost, "%s at QoS %d was acknowledged; %s and %d others have not received it",
 			m, sent.QoS, without, len(firsts)-having-1)
 	case h.Steady && sent.QoS == 0 && h.lostOnTheWay(m, firsts):
-		r.fault(Lost, "%s at QoS 0 has not come to somebody, though neither's connection ended", m)
+		r.fault(Lost, "a subscriber lacks %s at QoS 0, though neither it nor the publisher reconnected", m)
 	case sent.Fate == Refused && sent.Times == 1 && having > 0:
 		r.fault(Haunting, "%s was refused, and %d subscribers have it", m, having)
 	case sent.QoS > 0 && having > 0 && having < len(firsts):
@@ -73,7 +73,7 @@ func (h *History) lostOnTheWay(m Message, firsts []first) bool {
 	return false
 }
 
-// checkOrder compares the order of each pair of subscribers. It ignores messages that only one of them has.
+// checkOrder checks that each pair of subscribers received messages in the same order. It ignores messages that only one of them has.
 func (h *History) checkOrder(r *Report, firsts []first) {
 	for i := range firsts {
 		for k := range i {
@@ -106,7 +106,7 @@ func (h *History) checkSequence(r *Report, firsts []first) {
 		next := make([]uint32, len(h.Publishers))
 		for _, m := range firsts[i].order {
 			if m.Number < next[m.Publisher] && !h.Publishers[m.Publisher].Wills {
-				r.fault(Sequence, "%s has %s behind number %d", h.Subscribers[i].Name, m, next[m.Publisher]-1)
+				r.fault(Sequence, "%s received %s after number %d of the same publisher", h.Subscribers[i].Name, m, next[m.Publisher]-1)
 			}
 			next[m.Publisher] = max(next[m.Publisher], m.Number+1)
 		}

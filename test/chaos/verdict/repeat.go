@@ -68,8 +68,8 @@ func (h *History) checkRetained(r *Report, firsts []first) {
 	}
 }
 
-// checkKept compares the retained messages with what one subscriber received. A message that was sent again at QoS 1 may have been
-// published a second time, after later ones.
+// checkKept checks that each topic retains the message that subscriber f received last with that topic. As an exception it accepts a
+// message that was retransmitted at QoS 1, because the cluster may have published that message a second time, after later ones.
 func (h *History) checkKept(r *Report, f *first) {
 	latest := map[string]Message{}
 	for _, m := range f.order {
@@ -82,7 +82,7 @@ func (h *History) checkKept(r *Report, f *first) {
 		got, kept := h.Retained[0][topic]
 		repeated := kept && h.sent(got) != nil && h.sent(got).QoS == 1 && h.sent(got).Times > 1
 		if !expected || !kept || got != want && !repeated {
-			r.fault(Retained, "on %s is %s (%v), the last message to it was %s (%v)", topic, got, kept, want, expected)
+			r.fault(Retained, "topic %s retains %s (present: %v), but its last message was %s (present: %v)", topic, got, kept, want, expected)
 		}
 	}
 }

@@ -2,8 +2,8 @@
 // acknowledged is lost, all subscribers receive the same messages in one order, each publisher's messages keep their order, and a
 // message that is published and subscribed to at QoS 2 arrives once.
 //
-// Its input is a History, which is complete when every publisher has its answers and every subscriber has had time to receive. A broken
-// guarantee is a fault. A finding is allowed but unusual, such as a duplicate at QoS 2 after a node was killed.
+// The input is a History, which is complete when every publisher has its acknowledgements and every subscriber has had time to receive. A
+// "fault" is a broken guarantee. A "finding" is allowed but unusual, such as a duplicate at QoS 2 after a node was killed.
 //
 // Wills count as messages of an extra publisher for each client, with one message for each CONNECT. A will counts as acknowledged if the
 // CONNECT was accepted and the client sent no DISCONNECT.
@@ -20,7 +20,7 @@ type Message struct {
 // String returns the message as p3#17.
 func (m Message) String() string { return fmt.Sprintf("p%d#%d", m.Publisher, m.Number) }
 
-// Fate is the answer that a publisher got.
+// Fate says whether the cluster acknowledged a message, refused it, or gave no answer.
 type Fate uint8
 
 // The fates.
@@ -35,13 +35,13 @@ type Conn struct {
 	Node, Boot int
 }
 
-// Sent is what a publisher knows of one of its messages.
+// Sent is a publisher's record of one message.
 type Sent struct {
 	QoS         byte
 	Fate        Fate
-	Topic       string // only of a message to be retained
+	Topic       string // set only if the message has the retain flag
 	Times       int    // how often it was sent
-	First, Last int32  // the connections on which it was sent first and last
+	First, Last int32  // indexes in Publisher.Conns of the connections on which it was first and last sent
 }
 
 // Promised reports whether every subscriber must receive the message. At QoS 0 it may be lost.
@@ -61,7 +61,7 @@ type Delivery struct {
 	Message
 	QoS  byte
 	Dup  bool
-	Conn int32 // the connection on which it came
+	Conn int32 // index in Subscriber.Conns of the connection on which it arrived
 }
 
 // Subscriber is the record of a client that subscribed to all messages.
@@ -73,11 +73,11 @@ type Subscriber struct {
 	Complaints []string
 }
 
-// History is what everybody saw.
+// History holds the records of all clients of one test run.
 type History struct {
 	Publishers  []Publisher
 	Subscribers []Subscriber
-	Members     []Subscriber         // of a shared subscription to all messages
+	Members     []Subscriber         // the clients that share one subscription to all messages
 	Killed      func(Conn) bool      `json:"-"` // reports whether the connection's node was killed
 	Retained    []map[string]Message // by node: the retained message of each topic; nil: not checked
 	Steady      bool                 // clients stay on their nodes, so while a connection lasts each message arrives exactly once, even at QoS 0
@@ -85,15 +85,15 @@ type History struct {
 
 // Report is the result of Judge.
 type Report struct {
-	Published, Acknowledged, Refused int // by the publishers, wills not counted
-	Wills                            int // that had to be published
-	Delivered                        int // to all subscribers
+	Published, Acknowledged, Refused int // numbers of messages, not counting wills
+	Wills                            int // number of wills that the cluster had to publish
+	Delivered                        int // number of deliveries, summed over all subscribers
 	Repeated                         int // deliveries that were duplicates at QoS 1
-	Shared                           int // delivered to the members of the shared subscription
+	Shared                           int // number of deliveries to the members of the shared subscription
 	Faults                           []string
 	Findings                         []string
 
-	counts map[string]int // of faults and findings of each kind
+	counts map[string]int // number of faults and findings, by kind
 }
 
 // maxListed is how many faults of one kind a report lists. The others are only counted.
@@ -120,15 +120,15 @@ func (r *Report) Count(kind string) int { return r.counts[kind] }
 // Kinds of faults and findings.
 const (
 	Complaint  = "complaint"          // a client saw a protocol error
-	Unknown    = "unknown"            // nobody published it
-	Lost       = "lost"               // acknowledged and not delivered to everybody
-	Unequal    = "unequal"            // not acknowledged, and delivered to some
-	Haunting   = "haunting"           // refused and delivered all the same
-	Order      = "order"              // two subscribers disagree
+	Unknown    = "unknown"            // a message arrived that nobody published
+	Lost       = "lost"               // an acknowledged message did not reach every subscriber
+	Unequal    = "unequal"            // an unacknowledged message reached some subscribers but not all
+	Haunting   = "haunting"           // a refused message was delivered
+	Order      = "order"              // two subscribers received messages in different orders
 	Sequence   = "sequence"           // a publisher's messages were reordered
-	Twice      = "twice"              // at QoS 2 more than once
-	TwiceAfter = "twice after a kill" // the same, with a node killed in between: a finding
-	Unmarked   = "unmarked"           // came again without DUP, though published once: a finding
+	Twice      = "twice"              // a message arrived twice where no duplicate is allowed, as at QoS 2
+	TwiceAfter = "twice after a kill" // a finding: a QoS 2 message arrived twice, but a node was killed in between
+	Unmarked   = "unmarked"           // a finding: a message that was published once arrived again without the DUP flag
 	WrongQoS   = "wrong QoS"
 	Retained   = "retained"
 )
