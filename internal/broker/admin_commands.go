@@ -65,8 +65,8 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 	if err := b.config.State.Do(func(m *replica.Machine) { stored = m.Stored(clientID) }); err != nil || !stored {
 		return cmp.Or(err, absent)
 	}
-	// End the session as its client would: connect with a clean start, then disconnect. The End command must follow even if the
-	// caller has given up.
+	// End the session as its client would: connect with a clean start, then disconnect. Once the Connect command is submitted, the End
+	// command must follow even if ctx ends, or the connection would stay open in the state machine.
 	number := b.numbers.Add(1)
 	start := &replica.Connect{Connection: number, ClientID: clientID, Clean: true, Operator: b.hasShares()}
 	err := b.config.Stream.Submit(ctx, fair.Key{}, start, replica.Token{})
@@ -86,7 +86,7 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 	}
 }
 
-// requireLevel returns ErrLevel if the state machine's level is lower than the given one.
+// requireLevel returns ErrLevel if the machine level (the version of the state machine's behaviour) is lower than least.
 func (b *Broker) requireLevel(least uint64) error {
 	supported := false
 	err := b.config.State.Do(func(m *replica.Machine) { supported = m.Level() >= least })
@@ -109,9 +109,9 @@ func (b *Broker) Put(ctx context.Context, cmd *replica.Put) (replica.Outcome, er
 	return d.outcome, nil
 }
 
-// Order submits commands that come from no MQTT connection, under the fair-scheduling key in the argument from, and returns their outcomes
-// when all have been applied. After an error, those already submitted may still take effect. It works until the node stops, even after Run
-// has returned.
+// Order submits commands that come from no MQTT connection, and returns their outcomes when all have been applied. The key from identifies
+// the sender, since the stream shares its capacity fairly among senders. After an error, the commands already submitted may still take
+// effect. Order works until the node stops, even after Run has returned.
 func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error) {
 	if len(commands) == 0 {
 		return nil, nil

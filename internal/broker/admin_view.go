@@ -64,7 +64,7 @@ func (v View) Bridge() bool { return v.c.bridge }
 // KeepAlive returns the keep alive in seconds, as granted.
 func (v View) KeepAlive() uint16 { return v.c.keepAlive }
 
-// Since returns when the client has connected.
+// Since returns the time at which the connection was accepted.
 func (v View) Since() time.Time { return v.c.broker.started.Add(time.Duration(v.c.since)).UTC() }
 
 // Received returns the counts of messages and bytes that the client has sent.
@@ -76,7 +76,7 @@ func (v View) Sent() Traffic { return v.c.sent.read(v.c.since, v.c.broker.elapse
 // Dropped returns how many messages at QoS 0 were dropped because the client's queue was full.
 func (v View) Dropped() uint64 { return v.c.dropped.Load() }
 
-// Load returns how many messages wait in the client's queue, and how many for its acknowledgement.
+// Load returns how many messages wait in the client's queue, and how many were sent and are not acknowledged yet.
 func (v View) Load() (queued, inFlight int) {
 	o := &v.c.outbox
 	o.whileConnected(func() { queued, inFlight = o.session.Load() })

@@ -38,8 +38,8 @@ type anonymous struct{ allowed func() bool }
 func (a anonymous) Stands() bool { return a.allowed() }
 func (anonymous) Leave()         {}
 
-// loginTimeouts is a factor: a login may wait this many times Config.ConnectTimeout for its password check, two minutes by default.
-// Refusing sooner would not help, since the client would come back and cost another handshake.
+// A login may wait loginTimeouts times Config.ConnectTimeout for its password check, two minutes by default. Refusing the client sooner
+// would not reduce the load, since it would reconnect and the broker would have to repeat the handshake.
 const loginTimeouts = 12
 
 // logIn authenticates the client. A client that names no user, or an empty one, is anonymous, and its password is ignored. A client with a
@@ -55,7 +55,7 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	}
 	stop := c.source.WatchHangUp(func() { c.close(0) })
 	err := h.checkUser(p, proven)
-	stop() // not deferred: if a hook gets stuck, another goroutine takes over c.source
+	stop() // not deferred: if a hook gets stuck, another goroutine cleans up, and this one must not touch c.source again
 	return err
 }
 
@@ -129,18 +129,18 @@ var ErrPass = errors.New("the login is for others to decide")
 
 // Attempt describes an attempt to log in.
 type Attempt struct {
-	ClientInfo        // its User is the name in the client's certificate, or else in CONNECT
+	ClientInfo        // ClientInfo.User is the name in the client's certificate, or else the one in CONNECT
 	Certified  bool   // User comes from a client certificate
 	Password   []byte // read-only
 }
 
-// Grant is what a client may do after its login. It holds until the connection ends, unless Account changes it.
+// Grant describes what a client may do after its login. It applies until the connection ends; only an Account can change the permissions.
 type Grant struct {
 	User string // replaces Attempt.User; "" keeps it
-	// NameIsToken says that the user name was checked as a token, so that it must not be shown.
+	// NameIsToken means that the client sent a secret token as its user name, so the name must not be shown.
 	NameIsToken bool
-	// Rules are the client's permissions. If Open is set, it allows whatever no rule matches; see users.NewRules. If neither is set,
-	// Config.Permissions decides.
+	// Rules are the client's permissions. If Open is set, any action that no rule matches is allowed; see users.NewRules. If neither field is
+	// set, Config.Permissions decides.
 	Rules []users.Rule
 	Open  bool
 	// Account replaces Rules for a client whose permissions may change while it is connected; nil for others.
@@ -171,7 +171,7 @@ func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 	}
 }
 
-// callLoginHook calls a login hook. It returns ErrPass if the hook is nil or leaves the decision to others.
+// callLoginHook calls a login hook. It returns ErrPass if the hook is nil or leaves the decision to the next source of logins.
 func (h *handshake) callLoginHook(hook func(context.Context, *Attempt) (*Grant, error), timeout time.Duration, a *Attempt) error {
 	c := h.client
 	if hook == nil {

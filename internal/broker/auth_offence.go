@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Watch blocks addresses that send what no correct client sends. Its methods must not block.
+// Watch blocks IP addresses that commit too many offences, such as invalid packets or wrong passwords. Its methods must not block.
 type Watch interface {
 	// Offend records an offence and reports whether the address is blocked now. The address is zero if it is unknown.
 	Offend(from netip.Addr) bool

@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// Authorizer decides what a client may do, by its user and its client id.
+// Authorizer decides what a client may do, based on its user name and its client id.
 type Authorizer = users.Rights
 
 // everythingAllowed is the default Authorizer.
@@ -31,13 +31,13 @@ func (c *client) decide(q users.Question) users.Verdict {
 	return q.Decide(c.rights)
 }
 
-// mayPublish reports whether the client may publish a message. The argument empty says that the message has no payload.
+// mayPublish reports whether the client may publish a message. The argument empty is true if the message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
 	plain := isReserved(name) && !c.broker.hasQueues()
 	return c.decide(users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
 
-// mayJoin reports whether the client may subscribe to $queue/name/filter. The argument exists is false if that would create the work queue.
+// mayJoin reports whether the client may subscribe to $queue/name/filter. The argument exists is false if the work queue must be created.
 func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
 	return c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, NewQueue: !exists}).May
 }
@@ -54,14 +54,14 @@ func (c *client) mayGet(m *replica.Message, queue string) bool {
 	return false
 }
 
-// UsersChanged applies the current users and permissions to connected clients. Call it after any change to them, or to what
-// Config.AllowAnonymous, IgnoreNames and UserLimits return. Clients that could not log in again are disconnected (0x87). Publishes
-// and new subscriptions are always checked; from now on deliveries for older subscriptions are checked too. It does not block. If
-// it is called on the apply goroutine, it takes effect at the same stream position on all nodes.
+// UsersChanged applies the current users and permissions to connected clients. Call it after any change to them, or to the results of
+// Config.AllowAnonymous, IgnoreNames and UserLimits. Clients whose login is no longer valid are disconnected (0x87). Publishes and new
+// subscriptions are always checked; from now on deliveries for older subscriptions are checked too. It does not block. If it is called on
+// the goroutine that applies ordered commands, it takes effect at the same stream position on all nodes.
 func (b *Broker) UsersChanged() {
 	b.userQuotas.Refresh()
 	for _, c := range b.conns.all() {
-		if c.outbox.isConnected() { // otherwise the handshake checks the login
+		if c.outbox.isConnected() { // a client that is still connecting has its login checked during the handshake
 			c.checkDeliveries.Store(true)
 			c.recheckLogin()
 		}
@@ -93,7 +93,7 @@ func (c *client) recheckLogin() {
 	}
 }
 
-// refuseRevoked refuses CONNECT if the client could no longer log in, and reports whether it does.
+// refuseRevoked refuses CONNECT if the client's login is no longer valid, and reports whether it refused.
 func (c *client) refuseRevoked() bool {
 	if c.login == nil || c.login.Stands() {
 		return false
@@ -123,7 +123,7 @@ func (q *request) recheck() {
 	c.unsubscribe(denied)
 }
 
-// mayShare reports whether the client may join a shared subscription or a work queue at any QoS.
+// mayShare reports whether the client may join a shared subscription or a work queue at one QoS level at least.
 func (c *client) mayShare(filter string) bool {
 	if topic.IsQueue(filter) {
 		return c.mayJoin(filter, 0, true) || c.mayJoin(filter, 1, true) || c.mayJoin(filter, 2, true)
@@ -141,8 +141,8 @@ func (c *client) unsubscribe(filters []string) {
 	})
 }
 
-// mayReceive reports whether the client may be sent a message on the topic. The topic needs checking only if a subscription matches topics
-// that the client may not read, or permissions have changed.
+// mayReceive reports whether the client may be sent a message on the topic. The topic is checked only if checkDeliveries is set: when one
+// of the client's filters also matches topics that the client may not read, or permissions have changed since it subscribed.
 func (c *client) mayReceive(name string, properties []byte) bool {
 	if (!c.checkDeliveries.Load() || c.rights.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
 		return true
@@ -151,13 +151,13 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 	return false
 }
 
-// mayReceiveOriginal checks dead letters: messages that a bridge failed to pass on, and published on a special topic. A client gets a dead
-// letter only if it may read the message's original topic. No client gets a dead letter that is being sent back to its bridge.
+// mayReceiveOriginal checks messages that a bridge failed to pass on, and published under replica.RefusedPrefix instead. A client gets such
+// a message only if it may read the original topic. No client gets one that is being sent back to its bridge (replica.ResendPrefix).
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)
 	}
-	for key, original := range mqtt.UserProperties(properties).All() { // the bridge's user properties come before all other properties
+	for key, original := range mqtt.UserProperties(properties).All() { // the bridge puts its properties first, so the first match is the bridge's
 		if key == replica.RefusedFrom {
 			return c.rights.MayReceive(c.user, c.id, original)
 		}

@@ -44,7 +44,7 @@ type Broker struct {
 
 	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 
-	observers atomic.Int64 // goroutines that pass events to the observing hooks, except stuck ones
+	observers atomic.Int64 // the number of goroutines that pass events to observing hooks, not counting those stuck in a hook
 	dispatcher
 
 	clients sync.WaitGroup // the goroutines that read from the clients' connections

@@ -16,7 +16,7 @@ type connTable struct {
 	mu        sync.Mutex
 	open      map[*client]struct{} // guarded by mu
 	newest    map[string]*client   // the latest connection of each client id; guarded by mu
-	evictable map[*client]int64    // open connections that may be closed to make room, and from what time; guarded by mu
+	evictable map[*client]int64    // connections that may be closed to make room, each with the earliest time; guarded by mu
 	stopping  bool                 // guarded by mu
 }
 
@@ -87,9 +87,9 @@ func (t *connTable) replacesOwn(c *client) bool {
 	return old != nil && old.userQuota == c.userQuota
 }
 
-// A user may hold only a part (its share) of a node's connections, but connections that have not logged in, or are closing, count for no
-// user. So that they cannot fill the node, a full node closes (evicts) one of them to accept a new connection. It picks one that was
-// refused, is closing, or is slow to send CONNECT.
+// Each user may hold only a share of a node's connections, but connections that have not logged in, or are closing, count against no user's
+// share. To keep such connections from filling the node, a full node closes (evicts) one of them when a new connection arrives. It picks a
+// connection that was refused, is closing, or is slow to send CONNECT.
 const (
 	// evictAfter is how long a connection has to send CONNECT before it may be evicted.
 	evictAfter = 2 * time.Second
@@ -119,7 +119,7 @@ func (b *Broker) evictOne() bool {
 		if from <= now {
 			delete(b.conns.evictable, c)
 			delete(b.conns.open, c)
-			b.clients.Go(func() { // closing TLS may block
+			b.clients.Go(func() { // closing a TLS connection may block
 				b.arrivals.Leave(&c.source)
 				c.conn.Close()
 			})

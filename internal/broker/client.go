@@ -41,7 +41,7 @@ type client struct {
 	initialLimits *Config // the limits when the connection was accepted; CONNACK announces some of them
 
 	served     bool // CONNECT was accepted; only the goroutine that reads the connection (the reader) uses it
-	persistent bool // the session is persistent; constant once admitted
+	persistent bool // the session is persistent; constant once the client is connected
 
 	// Taken from CONNECT. The reader sets these before any other goroutine knows the client; then they are constant.
 	version          mqtt.Version
@@ -50,11 +50,11 @@ type client struct {
 	ownPositions     bool   // the client wants its messages' stream positions in acknowledgements
 	keepAlive        uint16 // seconds, as granted
 	id               string
-	streamKey        fair.Key // identifies the client to the stream, which takes commands from all clients fairly
+	streamKey        fair.Key // identifies the client to the stream, which shares its capacity fairly among clients
 	program          *program // the embedding program that owns the client; nil for network clients
 	user             string
 	userQuota        *quota.User // nil until the client has logged in
-	login            Login       // nil if the login cannot be revoked: it is by certificate, or by a hook without an Account
+	login            Login       // nil if the login cannot be revoked (a login by certificate, or by a hook without an Account)
 	expires          *time.Timer // ends the connection when the login expires; nil if it never does
 	rights           Authorizer
 	maxPacket        int        // the client's Maximum Packet Size; 0 means no limit
@@ -69,7 +69,7 @@ type client struct {
 
 	announced       atomic.Bool // the CONNECT has been submitted to the cluster for ordering, or will be
 	endedInStream   atomic.Bool // the state machine has ended the connection
-	gapless         atomic.Bool // the client reads the history: a full queue disconnects it, even at QoS 0
+	gapless         atomic.Bool // the client reads the history and must miss nothing: a full queue disconnects it, even at QoS 0
 	isWorker        atomic.Bool // the client has received jobs from a work queue
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
 
@@ -87,7 +87,7 @@ type client struct {
 	backlog backlog
 	source  netio.Source
 	input   input  // owned by the reader
-	routes  routes // owned by the apply goroutine
+	routes  routes // owned by the goroutine that applies ordered commands
 }
 
 func newClient(b *Broker, conn net.Conn) *client {
@@ -153,7 +153,7 @@ func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: &
 // input is state that only a client's reader goroutine uses.
 type input struct {
 	postponed  bool           // commands may still wait in the client's backlog for room in the stream
-	acked      bool           // acknowledgements allow more messages in flight, and the writer goroutine was not woken yet
+	acked      bool           // acknowledgements have made room for more messages in flight, and the writer was not woken yet
 	replied    bool           // answers are queued, and the writer was not woken yet
 	submitted  bool           // a command other than CONNECT has been submitted
 	packet     int32          // bytes of the current packet that count against the user's memory limit (PoolIncomingBytes)

@@ -67,9 +67,9 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	return true
 }
 
-// end closes the connection and returns when no other goroutine uses the client. It submits the End command, which tells the cluster that
-// the connection has ended, before anything that may take time, so that a client which reconnects at once is not taken over and its will is
-// not sent [MQTT-3.14.4-3]. The socket is closed on another goroutine, because submitting blocks while the stream is full.
+// end closes the connection and returns when no other goroutine uses the client. It first submits the End command, which tells the cluster
+// that the connection has ended. If a client that reconnects at once got its CONNECT ordered before End, that would count as a takeover and
+// publish its will [MQTT-3.14.4-3]. Another goroutine closes the socket, because submitting blocks while the stream is full.
 func (c *client) end(err error) {
 	c.close(c.reason(err))
 	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
@@ -82,7 +82,7 @@ func (c *client) end(err error) {
 	c.helpers.Wait()
 }
 
-// sendsWill reports whether the will is published after this error. It is not after a normal DISCONNECT or a refused CONNECT.
+// sendsWill reports whether the will is published after this error: always, except after a normal DISCONNECT or a refused CONNECT.
 func sendsWill(err error) bool { return !errors.Is(err, errDisconnect) && !errors.Is(err, errRefused) }
 
 // hangUp closes the socket when the last packets have been sent. If the client has sent DISCONNECT, sentDisconnect is true.
@@ -117,8 +117,8 @@ func (c *client) reason(err error) mqtt.ReasonCode {
 	}
 }
 
-// submitEnd submits the connection's End command after all its other commands, and reports whether it did. If the CONNECT has
-// not reached other nodes yet and nothing followed it, the CONNECT is withdrawn instead.
+// submitEnd submits the connection's End command after all its other commands, and reports whether it did. If the CONNECT has not been sent
+// to other nodes yet and the client has submitted no other command, the CONNECT is withdrawn instead.
 func (c *client) submitEnd(publishWill bool) bool {
 	c.awaitBacklog(0)
 	if !c.announced.Load() || c.endedInStream.Load() {
@@ -132,8 +132,8 @@ func (c *client) submitEnd(publishWill bool) bool {
 	if c.endMatters {
 		token = replica.Token{Owner: c.endWaiter}
 	}
-	// Submit fails only if the node or the broker stops. Then the node's next start tells the cluster that its connections have
-	// ended.
+	// Submit fails only if the node or the broker stops. In that case the node tells the cluster at its next start that all its earlier
+	// connections have ended.
 	return stream.TrySubmit(c.streamKey, cmd, token) == nil || stream.Submit(c.broker.quit, c.streamKey, cmd, token) == nil
 }
 
@@ -157,10 +157,10 @@ func (c *client) drainInput() {
 	_, _ = io.Copy(io.Discard, io.LimitReader(c.conn, lingerBytes))
 }
 
-// orderTimeout is how long the end of a connection may take to be ordered before the socket is closed anyway.
+// orderTimeout is how long the broker waits for a connection's End command to be ordered before it closes the socket anyway.
 const orderTimeout = 5 * time.Second
 
-// endWaiter learns when the End command of a connection has been ordered.
+// endWaiter receives the result of a connection's End command, and then closes the channel ordered.
 type endWaiter struct{ ordered chan struct{} }
 
 // awaitOrder waits until the connection's End command is ordered, if the client has a will or a persistent session. A client that waits for

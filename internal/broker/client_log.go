@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// secrecy says where a name must be replaced by an alias (a pseudonym), because some clients send their token or password as the user name
-// or in the client id. Permissions and hooks always get the real names, and the API needs the real client id as the key of the session.
+// secrecy determines where a name is replaced by an alias (a pseudonym), because some clients send their token or password as the user name
+// or in the client id. Permissions and hooks always get the real names. The admin API shows the real client id, which identifies a session.
 type secrecy uint8
 
 const (
@@ -48,7 +48,7 @@ func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	h.userSecrecy, h.idSecrecy = rate(user), rate(c.id)
 }
 
-// show returns an alias for the name if s is at or above the threshold in the argument least, and otherwise the name itself.
+// show returns an alias for the name if the secrecy s is least or higher, and otherwise the name itself.
 func (s secrecy) show(name string, least secrecy) string {
 	if s >= least {
 		return logging.Alias(name)

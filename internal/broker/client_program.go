@@ -27,10 +27,10 @@ const programIDs = topic.ProgramPrefix
 //
 //	Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 //
-// which is called on the apply goroutine once for each PUBLISH, in the order of the publishes, and must not block. For an ordered
-// message, code is that of its PUBACK, and index and time are the same on all nodes. For a refused message, which will never be
-// ordered, code is 0x80 or above, and index and time are zero. A repeated PUBLISH at QoS 2 gets Success, also with zero index and
-// time. If the node stops first, Ordered is not called.
+// which is called once for each PUBLISH, in the order of the publishes. It runs on the goroutine that applies ordered commands (the apply
+// goroutine), and must not block. For an ordered message, code is the reason code of its PUBACK, and index and time are the same on all
+// nodes. For a refused message, which will never be ordered, code is 0x80 or above, and index and time are zero. A repeated PUBLISH at QoS
+// 2 gets Success, also with zero index and time. If the node stops first, Ordered is not called.
 type program struct {
 	ordered func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) // nil if the program wants no results
 
@@ -141,8 +141,8 @@ func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
 // orderTime converts a consensus time. The result is the same on all nodes, whatever their clocks show.
 func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 
-// notOrdered tells the message tracer and the embedding program that a publish was refused, or repeats an earlier one. Only the reader
-// calls it.
+// notOrdered tells the message tracer and the embedding program that a publish was refused, or repeats an earlier one. Only the goroutine
+// that reads the client's connection calls it.
 func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 	traceRefused(token, code)
 	if _, p := trackedBy(token); p != nil {

@@ -23,7 +23,7 @@ import (
 // order of submission for each client. The key identifies the client for fair scheduling. A command is encoded before the call
 // returns, so the caller may reuse it.
 type Stream interface {
-	// Submit adds a command. It blocks while too much waits to be ordered, until ctx ends.
+	// Submit adds a command. While too many bytes wait to be ordered, it blocks until there is room or ctx ends.
 	Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error
 	// TrySubmit is like Submit but fails instead of blocking.
 	TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error
@@ -33,13 +33,13 @@ type Stream interface {
 
 // State is the replicated state, up to the last transaction applied on this node.
 type State interface {
-	// Do runs f on the apply goroutine, between two calls of Applied, and returns when it has run. The only error is
-	// that the node has stopped.
+	// Do runs f on the goroutine that applies ordered commands (the apply goroutine), between two calls of Broker.Applied, and returns when f
+	// has run. It fails only if the node has stopped.
 	Do(f func(*replica.Machine)) error
-	// Stalled reports that nothing can be ordered because too few nodes are connected, and that this node has applied
-	// all that was ordered. A node that has just started and does not know that yet is not stalled.
+	// Stalled reports whether nothing can be ordered because too few nodes are connected, and this node has applied every ordered command. A
+	// node that has just started and does not know yet whether there is a quorum is not stalled.
 	Stalled() bool
-	// Idle reports whether this node has applied all transactions that it knows of, and no other member runs on the same machine.
+	// Idle reports whether this node has applied all transactions that it knows of, and no other member runs on the same computer.
 	Idle() bool
 }
 
@@ -48,17 +48,17 @@ type Config struct {
 	Stream Stream        // required
 	State  State         // required
 	Users  Authenticator // required
-	// Accounts decides about a login if Hooks.Authenticate is nil or returns ErrPass. Its results mean the same as those of that hook. It
-	// has the same time limit as Users; see ConnectTimeout. Nil leaves all logins to Users.
+	// Accounts decides about a login if Hooks.Authenticate is nil or returns ErrPass. Its results mean the same as that hook's results. It
+	// has the same time limit as Users; see ConnectTimeout. If it is nil, Users checks those logins.
 	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
 	// Permissions decides what a user may do; nil allows everything.
 	Permissions Authorizer
 	// Watch blocks addresses after too many offences, such as invalid packets or wrong passwords; nil blocks none.
 	Watch Watch
-	// Hooks may decide about clients, messages and subscriptions, and observe them.
+	// Hooks are functions that may accept or refuse clients, messages and subscriptions, and observe them.
 	Hooks Hooks
-	// Admit is called for each publish after the hooks. If it returns false, the publish is answered with the code and is not submitted to
-	// the stream. Nil submits all publishes.
+	// Admit is called for each publish after the hooks. If it returns false, the publish is acknowledged with the returned code and is not
+	// submitted to the stream. If Admit is nil, all publishes are submitted.
 	Admit func(*replica.Message) (code mqtt.ReasonCode, order bool)
 	// Greet returns the user properties for a client's CONNACK. It may be nil.
 	Greet func(clientID string) mqtt.UserProperties
@@ -76,19 +76,19 @@ type Config struct {
 	// Entries is called on the apply goroutine with every key-value entry of the state at the start, and then with each change. It must not
 	// block. If it returns true, the broker calls Broker.UsersChanged after the current batch of applied commands. It may be nil.
 	Entries func(*replica.KeyValue) (usersChanged bool)
-	// NamesUsers reports whether the state machine's level allows user names in the stream; nil means no.
+	// NamesUsers reports whether the machine level is high enough for Connect commands to carry the user name; nil means no.
 	NamesUsers func() bool
 	// Receipts answers requests for receipts, which prove that a message was ordered; nil refuses them.
 	Receipts *receipt.Issuer
 	// Level returns the level of the state machine; nil means level 1.
 	Level func() uint64
-	// SystemTime converts a time of the stream to the system's clock; nil leaves it unchanged.
+	// SystemTime converts a consensus time to a time on the system's clock; nil leaves it unchanged.
 	SystemTime func(int64) time.Time
 
 	// AllowAnonymous reports whether clients without a user name may connect; nil means no. It is called at every CONNECT.
 	AllowAnonymous func() bool
-	// IgnoreNames reports whether all clients connect as anonymous ones, whatever user they name, because there are
-	// no users; nil means no.
+	// IgnoreNames reports whether the user name in CONNECT is ignored and the client is treated as anonymous. That is the case when no users
+	// are configured. Nil means no.
 	IgnoreNames func() bool
 	// BindClientIDs refuses a client whose id belongs to another user's session (0x85), once the state machine's level is level.Shares or
 	// higher.
@@ -99,8 +99,8 @@ type Config struct {
 	// ConnectTimeout limits three waits: for CONNECT to arrive, for CONNECT to be ordered (reason code 0x88), and for a publish to find
 	// room in the stream (0x97). A login may take loginTimeouts times as long (0x97). Default 10 s.
 	ConnectTimeout time.Duration
-	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and the default for those that ask for none. 0 means no limit. New sets no
-	// default; the command line's default is 3,600 s.
+	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and is also given to clients that ask for no keep alive. 0 means no limit.
+	// New sets no default; the command line's default is 3,600 s.
 	MaxKeepAlive time.Duration
 	// MaxSessionExpiry limits how long a session may outlive its connection. It is also the expiry of MQTT 3 sessions that do not start
 	// clean. With 0, every session ends with its connection. New sets no default; the command line's default is 7 days.
@@ -126,8 +126,8 @@ type Config struct {
 	// MaxConnectionsPerUser limits the clients of a user whose UserLimits set no such limit. Further clients are refused (0x97). 0 means no
 	// limit, the default.
 	MaxConnectionsPerUser int
-	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may send per second. The broker
-	// delays reading from a faster client, and disconnects it after a minute (0x96). 0 means no limit, the default.
+	// MaxPublishRate and MaxPublishBytes limit the publishes, and their bytes, that a client may send per second. The broker delays reading
+	// from a faster client, and disconnects it if it stays too fast for a minute (0x96). 0 means no limit, the default.
 	MaxPublishRate  int
 	MaxPublishBytes int
 	// MaxPacketSize is the longest packet accepted from a client, in bytes, header included (reason code 0x95). Default 8 MiB plus 128 KiB,
@@ -146,8 +146,8 @@ type Config struct {
 	// Filters never have more than topic.MaxLevels. The defaults, 65,535 and 65,536, allow every valid topic.
 	MaxTopicLength int
 	MaxTopicLevels int
-	// MaxSubscriptions limits the subscriptions of one local (not persistent) session (reason code 0x97). The state machine limits those of
-	// persistent sessions, and shared ones. Default 10,000.
+	// MaxSubscriptions limits the subscriptions of one local (not persistent) session (reason code 0x97). The state machine has its own
+	// limits for persistent sessions and for shared subscriptions. Default 10,000.
 	MaxSubscriptions int
 	// MaxSubscriptionBytes limits the memory for all local sessions' subscriptions (reason code 0x97). Default 2,000 MiB.
 	MaxSubscriptionBytes int

@@ -15,19 +15,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// quorumPoll is how often a reader that waits for the stream checks whether the node still has a quorum.
+// quorumPoll is how often a client's goroutine, while it waits for the stream, checks whether the node still has a quorum.
 const quorumPoll = 250 * time.Millisecond
 
 // errRefused means that CONNECT was refused and answered.
 var errRefused = errors.New("connect refused")
 
-// handshake handles CONNECT. Its fields belong to the reader until the CONNECT is submitted, and then to the goroutine that applies ordered
-// commands, until the client is admitted.
+// handshake handles CONNECT. Until the CONNECT is submitted, its fields belong to the goroutine that reads the connection. From then until
+// the client is admitted (CONNACK is queued), they belong to the goroutine that applies ordered commands.
 type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	connectKey  fair.Key         // the streamKey of the client's older connection, if any, so CONNECT follows its commands
+	connectKey  fair.Key         // the streamKey of the client's older connection, if any, to order CONNECT after its commands
 	clean       bool             // CONNECT has Clean Start
 	nameIsToken bool             // copied from Grant.NameIsToken
 	userSecrecy secrecy          // whether the user name must be hidden; constant after handshake.check
@@ -109,7 +109,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	c.bridge = h.isBridge(p)
-	h.noteSecrets(p, false) // a failed login is logged, so secrets must be known first
+	h.noteSecrets(p, false) // a failed login is logged, so find out first which names the log must hide
 	if err := h.logIn(p); err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	return h.openQuota()
 }
 
-// checkWill checks the will as if it were a PUBLISH. It may remove a will that is not permitted from the packet.
+// checkWill checks the will as if it were a PUBLISH. If the will is not permitted, it either fails or removes the will; see dropsWill.
 func (h *handshake) checkWill(p *mqtt.Connect) error {
 	w := p.Will
 	if w == nil {
@@ -203,8 +203,8 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	h.connectKey = c.streamKey
 	config := c.initialLimits
 	keepAlive := p.KeepAlive
-	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client without one may be silent for ever; TCP's keep-alive probes
-	// detect when it has gone. An in-process connection needs no keep alive, since the broker always notices its end.
+	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client with keep alive 0 may be silent for ever; TCP's keep-alive
+	// probes detect when it has gone. An in-process connection needs no keep alive, since the broker always notices its end.
 	limit := uint16((config.MaxKeepAlive + time.Second - 1) / time.Second)
 	if c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
@@ -246,8 +246,8 @@ func (b *Broker) limitExpiry(expiry uint32) uint32 {
 	return uint32(min(int64(expiry), int64(b.limits.Load().MaxSessionExpiry/time.Second)))
 }
 
-// buildConnack returns the successful CONNACK. It contains what differs from the client's request or from MQTT's
-// defaults; whether a session is present is set later.
+// buildConnack returns the successful CONNACK. It contains the values that differ from the client's request or from MQTT's defaults. The
+// Session Present flag is set later.
 func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connack {
 	c := h.client
 	config := c.initialLimits
@@ -269,8 +269,8 @@ func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connac
 	return ack
 }
 
-// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges say so in CONNECT. With Mosquitto's setting try_private
-// off they are recognized by the topic of their will, unless its setting notifications is off too.
+// isBridge reports whether an MQTT 3 client is another broker. Mosquitto's bridges set a flag in CONNECT. If Mosquitto's setting
+// try_private is off, they are recognized by their will's topic instead, which fails if its setting "notifications" is off too.
 func (h *handshake) isBridge(p *mqtt.Connect) bool {
 	return p.Bridge || p.Version != mqtt.V5 && p.Will != nil && p.Will.Topic == topic.BridgeState(h.client.id)
 }

@@ -57,7 +57,7 @@ func willMessage(w *mqtt.Will) *replica.Message {
 	}
 }
 
-// awaitAdmission waits until the CONNECT is applied, for the connect time-out at most. Without a quorum, clients with local (not
+// awaitAdmission waits until the CONNECT is applied, for at most Config.ConnectTimeout. Without a quorum, clients with local (not
 // persistent) sessions connect at once (docs/semantics.md, "Losing the quorum").
 func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	c := h.client
@@ -100,8 +100,8 @@ func (h *handshake) startClean(cmd *replica.Connect) bool {
 	return true
 }
 
-// admit queues CONNACK and marks the client as connected, on the apply goroutine. The argument stored is the client's persistent session,
-// or nil if it has none.
+// admit queues CONNACK and marks the client as connected. It runs on the goroutine that applies ordered commands. The argument stored is
+// the client's persistent session, or nil if it has none; resumed holds the messages that wait in that session.
 func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing]) bool {
 	c := o.client
 	o.mu.Lock()

@@ -6,8 +6,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Redirect decides whether a client should use another server for now (0x9C), and returns that server's name, or "". The argument says
-// whether the client uses MQTT 5, which can carry the name. The function must not block.
+// Redirect decides whether a client should use another server for now (reason code 0x9C), and returns that server's name, or "". The
+// argument v5 is true if the client uses MQTT 5; only then can the name be sent to it. The function must not block.
 type Redirect func(v5 bool) (reference string, leave bool)
 
 // redirect returns the error that sends a new client elsewhere, or nil.
@@ -55,12 +55,12 @@ func (h *handshake) checkAvailable() error {
 	return benignError{&mqtt.Error{Code: mqtt.ServerUnavailable, Detail: "this node does not take part in the cluster"}}
 }
 
-// Dismiss disconnects all clients with 0x8B, so that they go to another node. Clients of an embedding program are included only if
-// embedded is true. It does not block, and works while the apply goroutine hangs.
+// Dismiss disconnects all clients with 0x8B, so that they go to another node. Clients of an embedding program are included only if embedded
+// is true. It does not block, and works even if the goroutine that applies ordered commands hangs.
 func (b *Broker) Dismiss(embedded bool) {
 	for _, c := range b.conns.all() {
 		if (embedded || c.program == nil) && c.close(mqtt.ServerShuttingDown) {
-			// Normally the reader closes the socket, but it may be waiting for the apply goroutine.
+			// Normally the connection's own goroutine closes the socket, but it may be waiting for the goroutine that hangs.
 			time.AfterFunc(closeTimeout+linger, func() { c.conn.Close() })
 		}
 	}

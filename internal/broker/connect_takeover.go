@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// oldConnectionGrace is how long a CONNECT waits for an older connection of the same client to end by itself. On a busy host, the older
-// connection's reader may need this much time to handle its DISCONNECT.
+// oldConnectionGrace is how long a CONNECT waits for an older connection of the same client to end by itself. On a busy host, the goroutine
+// that reads the older connection may need this much time to handle its DISCONNECT.
 const oldConnectionGrace = 250 * time.Millisecond
 
 // awaitOldConnection waits for an older connection with this client id on this node to end. A client that disconnects and
@@ -56,8 +56,8 @@ var idSeed = maphash.MakeSeed()
 const elsewhereGrace = 500 * time.Millisecond
 
 // awaitElsewhere waits briefly for this client's connection to another node to end. A client may disconnect there and connect here before
-// its last publishes are ordered. If its CONNECT were ordered first, those at QoS 0 would be lost. The old connection's End command is
-// ordered after them, but never comes if that connection is alive or its node is down, so the wait is limited.
+// its last publishes are ordered. If its CONNECT were ordered first, the publishes at QoS 0 would be lost. The old connection's End command
+// is ordered after these publishes. The wait is limited, because no End comes if that connection is alive or its node is down.
 func (h *handshake) awaitElsewhere() {
 	c := h.client
 	var ended <-chan struct{}

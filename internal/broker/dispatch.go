@@ -27,9 +27,9 @@ type dispatcher struct {
 	newBans  bool                        // the batch has added a ban
 	newUsers bool                        // the batch has changed users, so Broker.UsersChanged must be called
 	replay   bool                        // the deliveries being handled are retained or past messages that the client has asked for
-	lazy     *replay                     // if set, retained messages at QoS 0 are skipped now, and fetched later through this placeholder
+	lazy     *replay                     // if set, retained messages at QoS 0 are not queued; this placeholder fetches them later
 	skipped  bool                        // a retained message was skipped because lazy is set
-	work     int                         // messages queued and subscriptions found since the writers were woken
+	work     int                         // messages queued plus subscriptions matched since the writers were last woken
 	onMatch  func(*client, subscription) // the method match, bound once to avoid allocations
 	woken    []*client                   // the clients whose writers wakeAll will wake
 
@@ -38,7 +38,7 @@ type dispatcher struct {
 	localOnly   bool   // the current message is being delivered early
 	earlySerial uint64 // the current message's number among the early ones; 0 if it was not delivered early
 
-	tracked *trackedPublish   // the current publish, if it is traced, delivered early, or from a program
+	tracked *trackedPublish   // the current publish, if traced, delivered early, or sent by an embedding program
 	traced  trace.Publication // the message being delivered, while a trace is on
 }
 
@@ -47,7 +47,7 @@ type routes struct {
 	name          replica.Conn            // the connection's name in the state machine; zero until the CONNECT is applied
 	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
-	reading       replica.Reading         // local subscriptions that still read the history; they are not in subscriptions
+	reading       replica.Reading         // local subscriptions that still read the history; not yet in the map above
 	readsHistory  bool                    // a historyReader is running
 	hit           hit
 	woken         bool // the client is in dispatcher.woken
@@ -63,7 +63,7 @@ type hit struct {
 	ids      []uint32
 }
 
-// wakeEvery is the value of dispatcher.work at which the writers are woken, so that they keep up with a long batch.
+// The clients' writer goroutines are woken whenever dispatcher.work reaches wakeEvery, so that they keep up with a long batch of results.
 const wakeEvery = 4096
 
 // Applied handles results of the stream. The node calls it on its apply goroutine. It never waits for a client, and keeps no
@@ -297,8 +297,8 @@ func (d *dispatcher) wakeAll() {
 	d.traced = trace.Publication{}
 }
 
-// streamClock pairs a consensus time with the reading of the broker's clock when it was seen. The pair is needed because consensus time
-// stands still while the cluster is idle (docs/semantics.md, "Time").
+// streamClock pairs the latest consensus time with the time on the broker's clock when that result arrived. Consensus time stands still
+// while the cluster is idle, so the broker's clock measures the time since then (docs/semantics.md, "Time").
 type streamClock struct{ time, elapsed int64 }
 
 // expires returns when a message expires on the broker's clock, or 0 for never. The argument ordered is the message's consensus time.

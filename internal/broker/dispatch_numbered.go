@@ -70,8 +70,8 @@ func (d *dispatcher) deliveryEntry(delivery *replica.Delivery, now int64) sessio
 	return e
 }
 
-// shouldQueue reports whether the entry is to be queued. An entry that the state machine has numbered, and so expects a report on, is
-// always queued: if the client must not get it, it is marked as withheld, and reported as done when it reaches the head of the queue.
+// shouldQueue reports whether to queue the entry. The state machine numbers some deliveries and expects a report when each is done, so
+// these are always queued. If the client must not get one, it is marked Withheld, and reported as done when it reaches the queue's head.
 func (c *client) shouldQueue(e *session.Entry[outgoing], index uint64) bool {
 	if e.Received || c.outbox.accepts(e, index) {
 		return true

@@ -23,8 +23,8 @@ const (
 // timeFormat is RFC 3339 with all nine digits of the nanoseconds, so that times can be sorted as text.
 const timeFormat = "2006-01-02T15:04:05.000000000Z"
 
-// orderWanted is the user property that asks for positions, in wire form. A search for these bytes cannot match anything else in a packet's
-// user properties, because they include zero bytes, which no name or value contains.
+// orderWanted is the user property that asks for positions, in wire form. Searching a packet's user properties for these bytes gives no
+// false match, because the length prefixes in them contain zero bytes, which no name or value may contain.
 var orderWanted = mqtt.UserProperties(nil).Add("foxmq-order", "1")
 
 func wantsOrder(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, orderWanted) }
@@ -44,8 +44,8 @@ func positionOfDelivery(d *replica.Delivery) position {
 	return position{d.Position.Index, d.Time + d.Position.Gaps, d.Position.Number}
 }
 
-// positionOfPublish returns the position of a Publish that was applied. It ignores wills that became due and were published at the same
-// index of the stream.
+// positionOfPublish returns the position of the message that an applied Publish command has published. The same result may also hold wills
+// whose delay had run out; they are skipped.
 func positionOfPublish(r *replica.Result) position {
 	if i := ownEffect(r); i < len(r.Effects) {
 		return positionOf(r, &r.Effects[i])
@@ -102,8 +102,8 @@ func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	return nil
 }
 
-// wantsOwnPositions reports whether a client asks for the positions of its own messages. A publisher that may not subscribe needs them to
-// request receipts (proofs that its messages were ordered).
+// wantsOwnPositions reports whether a client asks to be told, in acknowledgements, the positions of the messages it publishes. A publisher
+// that may not subscribe has no other way to learn them, and needs them to request receipts (proofs that messages were ordered).
 func wantsOwnPositions(p *mqtt.Connect) bool {
 	return !p.NoProblemInfo && bytes.Contains(p.UserProperties, orderWanted) // [MQTT-3.1.2-29]
 }

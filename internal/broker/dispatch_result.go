@@ -11,7 +11,7 @@ import (
 // submitter is the part of the broker that has submitted a command and receives its result. It travels with the command as the
 // Owner of its replica.Token.
 type submitter interface {
-	// applied is called on the apply goroutine, in the order of submission. It must pass all effects to d.effects.
+	// applied is called on the goroutine that applies ordered commands, in the order of submission. It must pass all effects to d.effects.
 	applied(d *dispatcher, r *replica.Result)
 }
 
@@ -155,5 +155,5 @@ func successCode(r *replica.Result) mqtt.ReasonCode {
 	return mqtt.Success
 }
 
-// maxThrottled is how long a client may exceed its rate without a pause before it is disconnected.
+// maxThrottled is how long a client may continuously exceed its publish rate before it is disconnected.
 const maxThrottled = time.Minute

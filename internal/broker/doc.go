@@ -1,6 +1,6 @@
-// Package broker serves MQTT 3.1, 3.1.1 and 5.0 clients over any net.Listener. It submits what clients ask for as commands to the
-// stream, which the cluster puts into one order. Every node applies the stream to its state machine (package replica), and the
-// broker sends the results to its clients.
+// Package broker serves MQTT 3.1, 3.1.1 and 5.0 clients over any net.Listener. It submits clients' requests as commands to the stream,
+// which the cluster puts into one order. Every node applies the stream to its state machine (package replica), and the broker sends the
+// results to its clients.
 //
 // A PUBLISH always goes through the stream, even if the subscriber is on the same node: only when it comes back through Applied is
 // it matched with subscriptions and acknowledged (docs/semantics.md, "Publishing"). Local sessions end with their connection and
@@ -31,7 +31,7 @@
 //
 // Each client has a reader goroutine, which exists as long as the connection. A writer goroutine runs while there is something to send, and
 // another goroutine submits the commands that had to wait because the stream was full. Only a few readers may handle packets at a time
-// (package netio); while it is their turn, they block on nothing but a mutex. Hooks that only observe run on one more goroutine per client.
+// (package netio), so a reader that is doing so must block on nothing but a mutex. Observing hooks run on one more goroutine per client.
 //
 // Applied and the functions given to State.Do run on the node's apply goroutine, which owns the subscriptions and the table of
 // client ids. It holds a client's mutex only briefly and never waits for a socket. No mutex is held during I/O or a call of the

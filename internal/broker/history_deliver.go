@@ -30,8 +30,8 @@ func (h *historyReader) queue() {
 	})
 }
 
-// dropPassedTimes clears a subscription's start time once everything up to that time is delivered. From then on the index alone says where
-// the subscription continues.
+// dropPassedTimes clears a subscription's start time once all messages up to that time are delivered. From then on the stream index alone
+// determines where the subscription continues.
 func (h *historyReader) dropPassedTimes() {
 	for i := range h.reading {
 		if from := &h.reading[i].From; len(h.batch) == 0 && h.failed == nil && from.Time <= h.passed {
@@ -40,7 +40,7 @@ func (h *historyReader) dropPassedTimes() {
 	}
 }
 
-// entries builds the queue entries for messages. Their expiry is set later, on the apply goroutine.
+// entries builds the queue entries for messages. Their expiry is set later, on the goroutine that applies ordered commands.
 func (h *historyReader) entries(messages []replica.Past) []session.Entry[outgoing] {
 	entries := make([]session.Entry[outgoing], len(messages))
 	for i := range messages {
@@ -55,7 +55,7 @@ func (h *historyReader) entries(messages []replica.Past) []session.Entry[outgoin
 	return entries
 }
 
-// push queues the entries that were built for the messages. It runs on the apply goroutine.
+// push queues the entries that were built for the messages. It runs on the goroutine that applies ordered commands.
 func (h *historyReader) push(messages []replica.Past, entries []session.Entry[outgoing]) {
 	c, now := h.client, h.client.broker.elapsed()
 	for i, p := range messages {
@@ -69,8 +69,8 @@ func (h *historyReader) push(messages []replica.Past, entries []session.Entry[ou
 	c.outbox.wake()
 }
 
-// switchToLive switches a local session's subscriptions to live messages if little history is left to read. It runs on the apply
-// goroutine, so no message is missed between the last old one and the first live one.
+// switchToLive switches a local session's subscriptions to live messages if little history is left to read. It runs on the goroutine that
+// applies ordered commands, so no message is missed between the last old one and the first live one.
 func (h *historyReader) switchToLive() {
 	if h.reader == nil || len(h.batch) > 0 || h.failed != nil {
 		return
@@ -95,8 +95,8 @@ func (h *historyReader) switchToLive() {
 	h.reading, c.routes.reading = nil, nil
 }
 
-// recall submits the next messages of a persistent session in a Recall command, which has the state machine queue messages from the history
-// for the session, and waits until they are queued. If there are none, it only advances the session's stored position now and then.
+// recall submits the next messages from the history in a Recall command, which makes the state machine queue them for a persistent session,
+// and waits until it is applied. If no message matched, it submits an empty Recall every idleRecall to advance the stored position.
 func (h *historyReader) recall() error {
 	c := h.client
 	messages, to := h.nextMessages()

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// A subscriber to a quiet topic cannot tell from its messages how far it has read. If it asks, it gets progress messages. Their payload is
-// a position, from which it can resume by sending it as the user property foxmq-from in SUBSCRIBE (docs/history.md).
+// If a topic has few messages, its subscriber cannot tell from them how far in the stream it has read, so it may ask for progress messages.
+// Their payload is a position. To resume there, the client sends it as the user property foxmq-from in SUBSCRIBE (docs/history.md).
 const (
 	progressTopic = "$SYS/progress"
 	// progressEvery is how often progress messages are sent while the stream grows. They are sent sooner if the history is about to drop
@@ -30,11 +30,11 @@ var progressWanted = mqtt.UserProperties(nil).Add("foxmq-progress", "1")
 
 func wantsProgress(p *mqtt.Subscribe) bool { return bytes.Contains(p.UserProperties, progressWanted) }
 
-// progressClients maps the clients that get progress messages to the last position that each was sent. Only the apply goroutine
-// uses it. While it is not empty, Broker.sendProgress runs.
+// progressClients maps the clients that get progress messages to the last position that each was sent. Only the goroutine that applies
+// ordered commands uses it. While it is not empty, Broker.sendProgress runs.
 type progressClients map[*client]history.MessageID
 
-// startProgress lets the client get progress messages if it has asked for them. The subscriptions of the request must be in force.
+// startProgress enables progress messages if the client has asked for them. Call it after the request's subscriptions have taken effect.
 func (q *request) startProgress() {
 	if !q.progress || !slices.ContainsFunc(q.codes, func(code mqtt.ReasonCode) bool { return !code.Failed() }) {
 		return
@@ -63,7 +63,7 @@ func (b *Broker) sendProgress(last uint64) {
 	}
 }
 
-// awaitProgress waits for progressEvery, or until the stream has grown so much that the history may soon drop the index.
+// awaitProgress waits for the duration progressEvery, or until the stream has grown so much that the history may soon drop the index.
 func (b *Broker) awaitProgress(index uint64) {
 	ctx, cancel := context.WithTimeout(b.quit, progressEvery)
 	defer cancel()
@@ -79,7 +79,7 @@ func (p progressClients) prune() bool {
 	return len(p) > 0
 }
 
-// send sends a client its position, if it has asked for that and the position is new. A client that has messages queued is
+// send sends a progress message to a client, if the client wants them and its position has changed. A client that has messages queued is
 // skipped, so that progress messages never pile up.
 func (p progressClients) send(c *client, m *replica.Machine) {
 	told, wanted := p[c]
