@@ -17,7 +17,7 @@ import (
 )
 
 // Client publishes and subscribes for the program that embeds the server. It needs no login and no socket, and has all permissions. It
-// works until Close is called or Run has returned. While the server restarts by itself, calls wait.
+// works until Close is called or Server.Run has returned. While the server restarts within the process, calls wait for it.
 //
 // Its methods may be called from any goroutine, and from handlers.
 type Client struct {
@@ -28,7 +28,7 @@ type Client struct {
 
 	ctx       context.Context // ends with the client
 	cancel    context.CancelFunc
-	publisher func() *client.Publisher // creates the publisher on the first call
+	publisher func() *client.Publisher // returns the publisher, which the first call creates
 	replies   replies
 	gone      atomic.Pointer[dialError] // set once dialing has failed because the server has stopped
 
@@ -73,7 +73,7 @@ func (c *Client) connect(ctx context.Context) (net.Conn, error) {
 	return conn, err
 }
 
-// Pending is a message that Send has accepted, and that may not be ordered yet.
+// Pending is a message that Send has accepted. The cluster may not have ordered it yet.
 type Pending struct {
 	client *Client
 	sent   *client.Sent
@@ -123,7 +123,7 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 		return Place{}, fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	if gone := p.client.gone.Load(); gone != nil && gone.cause != nil && errors.Is(err, client.ErrUncertain) {
-		// Do not return ErrStopped: a program may wrongly conclude from it that its message was not sent.
+		// Do not return ErrStopped: a program could wrongly conclude from that error that its message was not sent.
 		return Place{}, fmt.Errorf("%w: the server has failed: %w", ErrUncertain, gone.cause)
 	}
 	if err != nil {
@@ -132,8 +132,8 @@ func (p *Pending) Wait(ctx context.Context) (Place, error) {
 	return Place(at), nil
 }
 
-// NoRecipient reports, after Wait has succeeded, whether the message went to $to/<client id> and that client was neither connected nor
-// had a session. Such a message is ordered, but nobody gets it.
+// NoRecipient reports, after Wait has succeeded, whether the message was published to $to/<client id> while the client with that id was not
+// connected and had no session. Such a message is ordered, but nobody gets it.
 func (p *Pending) NoRecipient() bool { return p.sent.NoRecipient() }
 
 // Publish sends a message and waits until it is ordered. It calls Send and then Pending.Wait.
@@ -158,8 +158,8 @@ func (c *Client) Forget(ctx context.Context, name string) error {
 	return nil
 }
 
-// Close ends the subscriptions and waits for their handlers. Then it waits a few seconds at most until the messages that were sent are
-// ordered. A handler must not call Close.
+// Close ends the subscriptions and waits for their handlers to return. Then it waits, for a few seconds at most, until the messages that
+// were already sent are ordered. A handler must not call Close.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -213,8 +213,8 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 	}
 }
 
-// Reply answers a Request, or a message with a response topic from another MQTT 5 client, and waits until the reply is ordered. The
-// reply needs no topic.
+// Reply answers a Request, or a message with a response topic from another MQTT 5 client, and waits until the reply is ordered. It sets the
+// reply's Topic and CorrelationData from the request.
 func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if m.ResponseTopic == "" {
 		return errors.New("foxmq: the message asks for no reply")
@@ -233,7 +233,7 @@ type replies struct {
 	active *Subscription // the subscription to the reply topic; nil before the first request; guarded by lock
 
 	mu      sync.Mutex
-	waiting map[string]chan *Message // by correlation data; guarded by mu
+	waiting map[string]chan *Message // the channels of the waiting requests, by correlation data; guarded by mu
 }
 
 // listen returns the subscription to the reply topic, and subscribes if there is none.
@@ -266,7 +266,7 @@ func (r *replies) expect(key string, answer chan *Message) {
 	r.waiting[key] = answer
 }
 
-// take is the handler of the reply topic.
+// take handles a message on the reply topic: it passes the message to the request with the same correlation data, if one waits.
 func (r *replies) take(_ context.Context, m *Delivery) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -42,7 +42,7 @@ func Load(dir string) (Options, error) {
 // cluster is stored in dir, so another call with the same directory returns the same cluster with its data.
 func LocalCluster(dir string, n int) ([]Options, error) {
 	if n < 1 {
-		return nil, fmt.Errorf("foxmq: a cluster of %d nodes", n)
+		return nil, fmt.Errorf("foxmq: a cluster needs at least 1 node, not %d", n)
 	}
 	book, err := addressbook.Load(filepath.Join(dir, config.AddressBookFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -79,8 +79,8 @@ func createLocalBook(dir string, n int) (*addressbook.Book, error) {
 	return book, addressbook.Write(dir, book, keys, false)
 }
 
-// Check reads the files that a Server with valid options would read, and returns all mistakes in them, not only the first. It logs a
-// warning for what is only suspicious. Check opens no port and writes no file. The context limits the DNS lookups.
+// Check reads the files that a Server with these options, which must be valid, would read. It returns all mistakes in the files, and logs a
+// warning for anything that is only suspicious. It opens no port and writes no file. The context limits the DNS lookups.
 func (o *Options) Check(ctx context.Context) error {
 	i := &instance{options: o, log: logging.Zap(o.Logger)}
 	var dirErr error
@@ -108,7 +108,7 @@ func (i *instance) checkDir(ctx context.Context) error {
 	return errors.Join(err, usersErr, tokensErr, i.checkBridges())
 }
 
-// warnUnreachable warns of addresses in the address book at which nodes will not reach each other.
+// warnUnreachable warns of addresses in the address book that other nodes cannot reach, or that changed since the cluster was founded.
 func (i *instance) warnUnreachable(ctx context.Context) {
 	path := filepath.Join(i.options.Dir, config.AddressBookFile)
 	lookup := func(host string) error {

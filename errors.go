@@ -10,19 +10,19 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Errors that can be told apart with errors.Is.
+// Errors that callers can test for with errors.Is.
 var (
-	// ErrStopped says that the server has stopped. If Run has failed, the error also wraps Run's error.
+	// ErrStopped means that the server has stopped. If Run has failed, the error also wraps Run's error.
 	ErrStopped = errors.New("foxmq: the server has stopped")
-	// ErrRemoved is returned by Run on a node that was removed from the members. The node cannot run again with its key.
+	// ErrRemoved is returned by Run on a node that was removed from the cluster. The node cannot run again with the same key.
 	ErrRemoved = membership.ErrRemoved
-	// ErrClosed says that the client or the subscription was closed.
+	// ErrClosed means that the client or the subscription was closed.
 	ErrClosed = errors.New("foxmq: closed")
-	// ErrUncertain says that the context or the server ended after a message was accepted. The message may or may not be ordered.
+	// ErrUncertain means that the context or the server ended after a message was accepted. The message may or may not be ordered.
 	ErrUncertain = errors.New("foxmq: the message may or may not be ordered")
 	// ErrPass is returned by Hooks.Authenticate to leave the decision to the next hook, or else to the configured users.
-	ErrPass = errors.New("foxmq: this login is for others to decide")
-	// ErrNotConnected says that no node has a client with that id.
+	ErrPass = errors.New("foxmq: the hook leaves this login to the next hook or the configured users")
+	// ErrNotConnected is returned by Server.Disconnect if no node has a client with the given id.
 	ErrNotConnected = errors.New("foxmq: the client is not connected")
 )
 

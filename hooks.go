@@ -21,22 +21,22 @@ import (
 // Calls for one client never overlap, but calls for different clients do. A call's context ends after HookTimeout. If a call does not
 // return, or panics, the server closes only that client's connection. Hooks are not called for the program's own Clients.
 type Hooks struct {
-	// Authenticate decides whether a client may log in, and what it may do from then on. A nil Grant lets it in with the
-	// permissions that the configuration has for Login.User. ErrPass leaves the decision to the next Hooks, and in the end to
-	// users.toml. Any other error refuses the client; a *ReasonError says with which code.
+	// Authenticate decides whether a client may log in, and what it may do from then on. A nil Grant and a nil error accept the client with
+	// the configured permissions of Login.User. ErrPass leaves the decision to the next element of Options.Hooks, and finally to the
+	// configured users. Any other error refuses the client; a *ReasonError sets the reason code.
 	Authenticate func(ctx context.Context, l *Login) (*Grant, error)
 
-	// Publish sees each message before it is ordered, and a client's will when the client connects. It may change everything but the
-	// QoS. It must replace slices, not write into them. An error refuses the message; a *ReasonError sets the code. The message and
-	// its payload are valid until the function returns.
+	// Publish is called for each message before it is ordered, and for a client's will when the client connects. It may change every field
+	// but QoS. To change a slice, it must assign a new one and not write into the old one. An error refuses the message; a *ReasonError sets
+	// the reason code. The message and its payload are valid only until the function returns.
 	Publish func(ctx context.Context, from *ClientInfo, m *Message) error
 
-	// Subscribe sees each subscription before it begins. It may refuse it with an error, or change it. It must always change the same
-	// request in the same way.
+	// Subscribe is called for each subscription before it begins. It may refuse the subscription with an error, or change the request. Equal
+	// requests must always be changed in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *SubscribeRequest) error
 
-	// Connected, Disconnected and Delivered only observe, and are called some time after the event. The argument why is nil if the client
-	// sent DISCONNECT.
+	// Connected, Disconnected and Delivered only observe, and are called some time after the event. The argument why of Disconnected is the
+	// reason that the connection ended, or nil if the client sent DISCONNECT.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m *Message)
@@ -45,7 +45,7 @@ type Hooks struct {
 // HookTimeout is how long a call of a hook may take.
 const HookTimeout = 5 * time.Second
 
-// ClientInfo says who an MQTT client is.
+// ClientInfo identifies an MQTT client.
 type ClientInfo struct {
 	ID      string
 	User    string     // "" for an anonymous client
@@ -60,11 +60,11 @@ type Login struct {
 	Password   []byte
 }
 
-// Grant says what a client may do after its login. Its node enforces that until the connection ends.
+// Grant describes what a client may do after its login. The client's node enforces the grant until the connection ends.
 type Grant struct {
-	User    string    // the client's user name; "": Login.User
+	User    string    // the client's user name; if empty, Login.User is used
 	Rules   []Rule    // the first matching rule decides; if nil, the configured permissions apply, unless Open is set
-	Open    bool      // allow what no rule matches, instead of denying it; with nil Rules the client may do everything
+	Open    bool      // allow actions that no rule matches, instead of denying them; with nil Rules, allow everything
 	Expires time.Time // when the node closes the connection; zero: never
 
 	// These limits apply to all of the user's connections to this node together. If a limit is 0, the one in Options applies.
@@ -73,18 +73,18 @@ type Grant struct {
 	PublishBytes   int // published bytes a second
 }
 
-// Rule allows or denies publishing or subscribing. A zero field does not restrict the rule, but a rule that allows needs Publish or
-// Subscribe. Placeholders of other brokers, such as ${username}, are not filled in. In a rule that denies, a topic level with such a
-// placeholder matches every level.
+// Rule allows or denies publishing or subscribing. A field that is left zero does not narrow the rule, except that an allowing rule must
+// set Publish or Subscribe. Placeholders of other brokers, such as ${username}, are not replaced. In a denying rule, a topic level with
+// such a placeholder matches every level.
 type Rule struct {
 	Allow      bool
 	Publish    bool    // the rule applies to publishing
 	Subscribe  bool    // the rule applies to subscribing
 	Filter     string  // a topic filter; %u and %c stand for the client's user name and id
 	Exact      bool    // compare Filter literally: a/# matches only a subscription to a/#, and %u and %c are plain text
-	QoS        [3]bool // the QoS levels that the rule applies to
-	Retained   bool    // only publishes with RETAIN
-	Unretained bool    // only publishes without RETAIN
+	QoS        [3]bool // indexed by QoS: whether the rule applies to that QoS
+	Retained   bool    // the rule applies only to publishes with RETAIN
+	Unretained bool    // the rule applies only to publishes without RETAIN
 }
 
 // SubscribeRequest is a subscription that a client asks for.
@@ -93,7 +93,7 @@ type SubscribeRequest struct {
 	QoS    byte // the highest QoS at which messages are delivered
 }
 
-// brokerHooks combines several sets of hooks into one for the broker. A hook that no set has stays nil, so the broker skips it.
+// brokerHooks combines several Hooks into one broker.Hooks. A function that is nil in all of them stays nil, so the broker skips it.
 func brokerHooks(sets []Hooks) broker.Hooks {
 	all, to := hookList(slices.Clone(sets)), broker.Hooks{Timeout: HookTimeout}
 	for _, h := range all {
@@ -145,7 +145,7 @@ func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broke
 		for i, r := range g.Rules {
 			granted.Rules[i] = users.Rule(r)
 		}
-	} else if g.Open { // a superuser
+	} else if g.Open { // an open grant without rules allows everything
 		granted.Rules = []users.Rule{users.AddressAll}
 	}
 	return granted, nil

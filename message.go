@@ -13,40 +13,40 @@ import (
 
 // Message is an MQTT message. Only Topic must be set.
 type Message struct {
-	Topic   string // levels between slashes, such as "bid/7", without wildcards
+	Topic   string // levels separated by slashes, such as "bid/7"; no wildcards
 	Payload []byte
 
 	// QoS is the guarantee for subscribers outside the program: at most once (0), at least once (1) or exactly once (2). At 0 the
 	// message is dropped for subscribers that are too slow or not connected. At any QoS, Publish waits until it is ordered.
 	QoS byte
 
-	// Retain makes the cluster keep the message for later subscribers, in place of the topic's previous one. With an empty payload it
-	// only removes the previous one. In a Delivery it means that the message was retained before the subscription began.
+	// Retain makes the cluster keep the message for later subscribers, replacing the topic's previous retained message. An empty payload only
+	// removes the previous one. In a Delivery, Retain means that the message was retained before the subscription began.
 	Retain bool
 
-	// Expiry is how long the message may wait for its subscribers, in whole seconds; 0: no limit. In a Delivery it is the time that is
-	// left.
+	// Expiry is how long the message may wait for its subscribers, rounded up to whole seconds; 0 means no limit. In a Delivery it is the
+	// remaining time.
 	Expiry time.Duration
 
 	Text            bool       // the payload is UTF-8
 	ContentType     string     // such as "application/json"
-	ResponseTopic   string     // where a reply is expected; Request sets it
-	CorrelationData []byte     // comes back with the reply; Request sets it
+	ResponseTopic   string     // the topic on which a reply is expected; Request sets it
+	CorrelationData []byte     // copied into the reply, to match it with its request; Request sets it
 	Properties      []Property // MQTT user properties, in this order
 }
 
-// Property is a name and a value that go with a Message. Names may repeat.
+// Property is an MQTT user property: a name and a value that are sent with a Message. Names may repeat.
 type Property struct{ Name, Value string }
 
 // Place is the position of a message in the order, which is the same on all nodes. A message with a higher Index comes later.
 type Place struct {
 	Index uint64
-	Time  time.Time // when the cluster has ordered it; it strictly increases with Index
-	// Number counts the messages that share an Index, from 0. Several share one when wills are published.
+	Time  time.Time // when the cluster ordered the message; strictly increases with Index
+	// Number tells apart messages with the same Index, counting from 0. Wills that are published together share an Index.
 	Number uint32
 }
 
-// packet converts the message to a PUBLISH. It refuses what MQTT cannot express, since the server would close the connection.
+// packet converts the message to a PUBLISH. It refuses a message that is not valid MQTT, for which the server would close the connection.
 func (m *Message) packet() (p mqtt.Publish, err error) {
 	switch {
 	case !topic.ValidName(m.Topic), m.ResponseTopic != "" && !topic.ValidName(m.ResponseTopic):

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Receipt is what a valid receipt proves: a supermajority of the members signed that the message has this position.
+// Receipt holds the facts that a valid receipt proves: a supermajority of the members signed that this message has this position.
 type Receipt struct {
 	Message
 	Place
@@ -22,8 +22,8 @@ type Receipt struct {
 	Signers  []int // the member numbers of the signers
 }
 
-// Receipt returns a proof of the message at a position, for VerifyReceipt. It ignores at.Time. The node must keep the stream
-// (Options.KeepStream). For a recent message Receipt waits for the members' next vote.
+// Receipt returns a proof that the cluster ordered the message at the given position; VerifyReceipt checks it. The field at.Time is
+// ignored. The node must keep a history (Options.KeepStream). For a recent message, Receipt waits until the members have signed it.
 func (c *Client) Receipt(ctx context.Context, at Place) ([]byte, error) {
 	return c.receipt(ctx, at, false)
 }
@@ -42,8 +42,8 @@ func (c *Client) receipt(ctx context.Context, at Place, detached bool) ([]byte, 
 	return encoded, publicError(err)
 }
 
-// VerifyReceipt checks a receipt without asking any node. AddressBook is the text of the cluster's address-book.toml, from a
-// source that the caller trusts. A detached receipt needs the message's payload. For others, payload may be nil.
+// VerifyReceipt checks a receipt without asking any node. The argument addressBook is the text of the cluster's address-book.toml, from a
+// source that the caller trusts. A detached receipt needs the message's payload; for other receipts, payload may be nil.
 func VerifyReceipt(encoded, addressBook, payload []byte) (*Receipt, error) {
 	book, err := addressbook.Parse("address book", addressBook)
 	if err != nil {

@@ -29,9 +29,9 @@ import (
 // Server is one node: an MQTT broker, alone or as a member of a cluster. Create it with New and start it with Run. Its methods may be
 // called from any goroutine.
 type Server struct {
-	options   Options // with defaults filled in; once running, only ports that the system has chosen change
+	options   Options // with defaults filled in; Run adds the ports that the system has chosen
 	log       *zap.Logger
-	inside    *listener.Handoff // the program's own connections
+	inside    *listener.Handoff // passes connections from Dial, Client and Serve to the current instance
 	sources   *sources.Sources
 	createdAt time.Time
 
@@ -42,7 +42,7 @@ type Server struct {
 	sessions  web.Sessions
 
 	mu       sync.Mutex
-	ran      bool
+	ran      bool          // Run has been called; guarded by mu
 	current  *instance     // nil while an instance starts, and after it has ended; guarded by mu
 	changed  chan struct{} // closed when current or finished changes; guarded by mu
 	runErr   error         // the error of Run; guarded by mu
@@ -64,8 +64,8 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Run runs the node until ctx ends. It returns nil after a clean stop, in which clients are disconnected and the other nodes receive
-// all that was acknowledged. It can be called once.
+// Run runs the node until ctx ends. It returns nil after a clean stop, in which clients are disconnected and the other nodes receive all
+// acknowledged messages. Run can be called only once.
 func (s *Server) Run(ctx context.Context) error {
 	s.mu.Lock()
 	again := s.ran
@@ -130,7 +130,7 @@ func (s *Server) failure() error {
 	return s.runErr
 }
 
-// Listening waits until the node listens. It may not be ready yet, since that can depend on other nodes.
+// Listening waits until the node's listeners are open. The node may not be ready by then, since readiness can depend on other nodes.
 func (s *Server) Listening(ctx context.Context) error {
 	for {
 		i, changed, err := s.instance()
@@ -148,8 +148,8 @@ func (s *Server) Listening(ctx context.Context) error {
 // readyPoll is how often Ready checks.
 const readyPoll = 5 * time.Millisecond
 
-// Ready waits until the node is ready, so that clients' messages get ordered. It fails if Run has returned, or if ctx ends first; that
-// error says what the node waits for.
+// Ready waits until the node is ready, which means that it can order clients' messages. It fails if Run has returned. If ctx ends first,
+// the error says why the node is not ready.
 func (s *Server) Ready(ctx context.Context) error {
 	for {
 		i, _, err := s.instance()
@@ -170,7 +170,7 @@ func (s *Server) Ready(ctx context.Context) error {
 	}
 }
 
-// Reload reads users, permissions, user sources, certificates and the address book now, without waiting to notice a change.
+// Reload reads users, permissions, user sources, certificates and the address book now. Otherwise the node notices changes a little later.
 func (s *Server) Reload() {
 	if i, _, _ := s.instance(); i != nil {
 		i.reload()
@@ -213,8 +213,8 @@ func (s *Server) Client(name string) (*Client, error) {
 	return newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }, s.options.Logger)
 }
 
-// Serve accepts MQTT clients from the program's own listener, until the listener fails or the node stops and closes it. It returns nil
-// after a clean stop.
+// Serve accepts MQTT clients from a listener that the program has opened. It returns when the listener fails, or when the node stops, which
+// closes the listener. It returns nil after a clean stop.
 func (s *Server) Serve(l net.Listener) error {
 	if err := s.inside.Serve(l); err != nil || s.failure() == nil {
 		return err
@@ -250,9 +250,9 @@ func disconnectError(err error) error {
 	return err
 }
 
-// runInstances runs one instance after the other until ctx ends or one fails permanently. A node that has fetched a checkpoint restarts
-// from its disk. A node whose state is wrong moves its data away, restarts and fetches a checkpoint. A node without data restarts when its
-// peers tell it that the cluster was founded with another address book.
+// runInstances runs one instance after another until ctx ends or an instance fails permanently. A node that has fetched a checkpoint
+// restarts from its disk. A node whose state is wrong moves its data aside, restarts and fetches a checkpoint. A node without data restarts
+// when its peers report that the cluster was founded with another address book.
 func (s *Server) runInstances(ctx context.Context) error {
 	o := &s.options
 	id, err := identity.Load(o.identity())
@@ -304,14 +304,14 @@ func (s *Server) prepareRestart(id *identity.Identity, err error) (again bool, _
 	case errors.Is(err, node.ErrTwoLinks):
 		return false, hint.With(err, "keys of former members may be misused; compare foxmq members on the others, and stop those that differ")
 	case errors.Is(err, node.ErrHistories):
-		return false, hint.With(err, "to go on with these data, stop all nodes and put the old data back on the others, too; to join the others without, take %s away", id.DataDir)
+		return false, hint.With(err, "to keep this node's data, stop all nodes and restore the old data on the others, too; to drop it and join the others, remove %s", id.DataDir)
 	default:
 		return false, err
 	}
 	return true, nil
 }
 
-// setAside moves away a data directory that the cluster cannot use, and keeps it for inspection.
+// setAside moves a data directory that the cluster cannot use out of the way, and keeps it for inspection.
 func setAside(dir string, log *zap.Logger, why error) error {
 	aside, err := store.SetAside(dir, time.Now().UTC().Format("20060102T150405.000"))
 	if err != nil {

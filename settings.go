@@ -16,8 +16,8 @@ import (
 // process.
 type limits struct {
 	mu      sync.Mutex
-	started Options        // guarded by mu
-	now     Options        // guarded by mu
+	started Options        // the options at the server's start; guarded by mu
+	now     Options        // the options with operators' changes; guarded by mu
 	broker  *broker.Broker // the broker of the latest instance; guarded by mu
 }
 

@@ -25,16 +25,16 @@ type Handler func(ctx context.Context, m *Delivery) error
 type Delivery struct {
 	Message
 
-	// Place is the message's position in the order, the same on all nodes. It is zero for messages that no client has published, such
-	// as those below $SYS, and if the server does not send it.
+	// Place is the message's position in the order, the same on all nodes. It is zero for messages that no client has published, such as
+	// those below $SYS, and whenever the server sends no position with the message.
 	Place
 
-	// Gap says that messages may be missing before this one: the subscription was interrupted, or a durable one was deleted or
-	// has expired.
+	// Gap is true if messages may be missing before this one: the subscription was interrupted, or it is durable and was deleted or has
+	// expired.
 	Gap bool
 
-	// Again says that the message may have been handled before, by this program or another one. To handle each message exactly once,
-	// store the Index of the last handled message together with its result, and skip messages up to that Index.
+	// Again is true if the message may have been handled before, by this program or another one. To handle each message exactly once, store
+	// the Index of the last handled message together with its result, and skip messages up to that Index.
 	Again bool
 
 	client   *Client
@@ -57,7 +57,7 @@ type Subscription struct {
 	done   chan struct{}
 
 	mu  sync.Mutex
-	err error // why it has ended; guarded by mu
+	err error // why the subscription has ended; guarded by mu
 }
 
 // SubscribeOption changes how Client.Subscribe subscribes.
@@ -70,9 +70,9 @@ type subscribeOptions struct {
 	from    string
 }
 
-// Durable gives the subscription a name under which the cluster keeps it. While no program has it open, messages at QoS 1 and 2 wait
-// for it, up to the maximum session expiry. It resumes where it stopped, on any node and after any restart. If several programs open
-// the same name, one gets the messages and the others stand by. A name belongs to one filter. Client.Forget deletes it.
+// Durable makes the cluster keep the subscription under a name. While no program has it open, messages at QoS 1 and 2 are queued for it,
+// for up to Options.MaxSessionExpiry. It resumes where it stopped, on any node and after any restart. If several programs open the same
+// name, one gets the messages and the others wait to take over. Use each name with only one filter. Client.Forget deletes it.
 func Durable(name string) SubscribeOption {
 	return func(o *subscribeOptions) { o.durable = name }
 }
@@ -87,8 +87,8 @@ func MaxQoS(qos byte) SubscribeOption { return func(o *subscribeOptions) { o.QoS
 // SkipRetained leaves out the messages that were retained before the subscription.
 func SkipRetained() SubscribeOption { return func(o *subscribeOptions) { o.RetainHandling = 2 } }
 
-// NoLocal leaves out what this Client has published itself. A client can have one such subscription to a filter, and none that is
-// durable or shared. If its handler falls far behind, messages are dropped, and Delivery.Gap says so.
+// NoLocal leaves out the messages that this Client has published. A client can have only one such subscription per filter, and it cannot be
+// durable or shared. If its handler falls far behind, messages are dropped and Delivery.Gap is set.
 func NoLocal() SubscribeOption { return func(o *subscribeOptions) { o.NoLocal = true } }
 
 // RetainAsPublished keeps Message.Retain as the publisher has set it, for programs that forward messages to another system.
@@ -96,8 +96,8 @@ func RetainAsPublished() SubscribeOption {
 	return func(o *subscribeOptions) { o.RetainAsPublished = true }
 }
 
-// Subscribe calls the handler for every message whose topic matches the filter: "bid/7" is one topic, "bid/+" any one level below bid,
-// "bid/#" all levels. Each message goes to only one of the cluster's subscriptions to "$share/workers/bid/#".
+// Subscribe calls the handler for every message whose topic matches the filter: "bid/7" matches one topic, "bid/+" one level below bid, and
+// "bid/#" all levels. With a shared filter such as "$share/workers/bid/#", each message goes to only one subscriber in the cluster.
 //
 // Subscribe returns when the subscription is active, and the handler may have been called by then. The context limits only this call: the
 // subscription lasts until it or the client is closed, or the server stops. Retained messages come first.
@@ -155,9 +155,9 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	case o.QoS > 2:
 		return client.Link{}, client.Feed{}, &ReasonError{Code: byte(mqtt.QoSNotSupported)}
 	case o.NoLocal && (o.durable != "" || group != ""):
-		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is for subscriptions that are neither durable nor shared")
+		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal cannot be used with a durable or shared subscription")
 	case o.NoLocal && o.from != "":
-		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is not for subscriptions that begin in the past")
+		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal cannot be used with From, After or FromTime")
 	}
 	feed := client.Feed{ID: subscriptionID(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Positions: true, From: o.from}
 	if o.durable == "" {
@@ -175,15 +175,15 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 // neverExpires is the session expiry interval that means "never". The server caps it at max-session-expiry.
 const neverExpires = 0xFFFFFFFF
 
-// subscriptionID returns a subscription identifier from 1 to 268,435,455 that is the same in every run of the program.
+// subscriptionID derives an MQTT subscription identifier (1 to 268,435,455) from the filter, so it is the same in every run of the program.
 func subscriptionID(filter string) uint32 {
 	h := fnv.New32a()
 	h.Write([]byte(filter))
 	return h.Sum32()%(1<<28-1) + 1
 }
 
-// durableID returns the client id of a durable subscription. The id is also the topic on which programs that open the same subscription
-// settle which of them gets the messages.
+// durableID returns the client id of a durable subscription. The id also serves as a topic: programs that open the same subscription
+// publish on it to decide which of them gets the messages.
 func durableID(name string) string { return programIDs + "durable/" + name }
 
 func checkDurable(name string) error {
@@ -213,11 +213,11 @@ func (c *Client) remove(s *Subscription) {
 // subscription stays in the cluster and can be opened again.
 func (s *Subscription) Close() { s.cancel() }
 
-// Done is closed when the subscription has ended, and its handler has returned.
+// Done returns a channel that is closed when the subscription has ended and its handler has returned.
 func (s *Subscription) Done() <-chan struct{} { return s.done }
 
-// Err returns nil while the subscription lasts. Then it says why it has ended: ErrClosed after Close, ErrStopped after the end of the
-// server, a *GapError, or a *ReasonError.
+// Err returns nil while the subscription is active. Afterwards it returns why the subscription has ended: ErrClosed after Close, ErrStopped
+// after the server has stopped, a *GapError, or a *ReasonError.
 func (s *Subscription) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -287,17 +287,17 @@ func (s *Subscription) call(m *Delivery) (err error) {
 	return s.handle(s.ctx, m)
 }
 
-// From begins the subscription in the past: it gets every matching message from this index on, in order, and then the new ones. Index
-// 0 means the oldest message that is kept. The node must keep its stream (Options.KeepStream). Retained messages are not sent first.
+// From begins the subscription in the past: it gets every matching message from this index on, in order, and then new messages. Index 0
+// means the oldest message that is kept. The node must keep a history (Options.KeepStream). Retained messages are not sent first.
 //
-// After a lost connection the subscription resumes where it had read to, however old its last message is. If that part of the stream
-// is no longer kept, it fails or ends with a *GapError. An existing Durable subscription ignores From and resumes where it stopped.
+// After a lost connection the subscription resumes at the position that it had reached. If the history no longer has that position,
+// Subscribe fails or the subscription ends, with a *GapError. An existing Durable subscription ignores From and resumes where it stopped.
 func From(index uint64) SubscribeOption {
 	return func(o *subscribeOptions) { o.from = client.Position{Index: index}.String() }
 }
 
-// After begins the subscription in the past, after the message at a position, such as the last one that the program has handled. The
-// zero Place is before the oldest message that is kept. See From for the details.
+// After begins the subscription in the past, with the first message after position p, such as the last position that the program has
+// handled. The zero Place selects the oldest message that is kept. See From for the details.
 func After(p Place) SubscribeOption {
 	p.Number++
 	return func(o *subscribeOptions) { o.from = client.Position(p).String() }
@@ -308,7 +308,7 @@ func FromTime(t time.Time) SubscribeOption {
 	return func(o *subscribeOptions) { o.from = t.UTC().Format(time.RFC3339Nano) }
 }
 
-// GapError says that a subscription needs messages that are not kept. Find it with errors.As.
+// GapError means that a subscription needs messages that are missing from the node's history. Find it with errors.As.
 type GapError struct {
 	First uint64 // the first index after the gap
 }

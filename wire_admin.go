@@ -76,9 +76,9 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 	return s, nil
 }
 
-// saveFallbackAddr writes the admin address to a file for the foxmq commands if the listener has taken a free port, and removes the
-// file otherwise. The file stays when the node stops: a command for this node must then fail, and not reach the node on the default
-// port.
+// saveFallbackAddr writes the admin address to a file for the foxmq commands if the listener has fallen back to a free port, and removes
+// the file otherwise. The file stays when the node stops, so that a command meant for this node fails instead of reaching the other node
+// that has the default port.
 func (i *instance) saveFallbackAddr(addr string) error {
 	path := filepath.Join(i.id.DataDir, admin.FallbackFile)
 	if i.options.AdminFallback && addr != admin.DefaultAddr {
@@ -131,7 +131,7 @@ func (i *instance) saveToken(s *admin.Server) {
 	}
 }
 
-// createAdminParts creates what the admin API reads from. Other members query these parts, so they exist even without an admin
+// createAdminParts creates the parts that supply the admin API with data. Other members query them, so they exist even without an admin
 // listener.
 func (i *instance) createAdminParts() {
 	i.backend = &backend.Parts{
@@ -166,7 +166,7 @@ func (i *instance) Index() uint64 { return i.node.Index() }
 // status returns the node's status with its problems.
 func (i *instance) status() status.Status { return i.monitor.Status() }
 
-// readStatus returns the status without problems. The monitor finds the problems in this status.
+// readStatus returns the status without the list of problems. The monitor derives the problems from it.
 func (i *instance) readStatus() status.Status {
 	s := status.Status{
 		Version: buildinfo.Version(), Member: i.id.Self, Alone: i.backend.Alone(), Node: i.node.Status(), Broker: i.broker.Stats(),
@@ -185,7 +185,7 @@ func (i *instance) readStatus() status.Status {
 	return s
 }
 
-// problems returns what is wrong in the whole cluster.
+// problems returns the problems of the whole cluster.
 func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.Problem {
 	return status.ClusterProblems(i.id.Self, nodes, sync.OnceValue(func() bridge.Overview { return i.bridges.List(ctx).Redacted() }))
 }

@@ -60,7 +60,7 @@ func (i *instance) ignoresNames() bool {
 	return i.users.Users()+i.clusterUsers.Len() == 0 && i.sources.Len() == 0 && i.allowAnonymous()
 }
 
-// userLimits returns the limits of a user of users.toml or of the cluster.
+// userLimits returns a user's limits, from users.toml or else from the users that the cluster stores.
 func (i *instance) userLimits(user string) broker.UserLimits {
 	if i.users.Knows(user) {
 		return broker.UserLimits(i.users.Limits(user))
@@ -135,10 +135,10 @@ func (g fileUsers) Authenticate(ctx context.Context, from netip.Addr, user strin
 	return login, nil
 }
 
-// askSources authenticates a login with the user sources and the cluster's users. It returns broker.ErrPass for a user who is in
-// users.toml, or whom no source knows.
+// askSources authenticates a login with the external user sources and the users that the cluster stores. It returns broker.ErrPass if the
+// user is in users.toml, or is unknown to all sources.
 func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
-	if !i.clusterUsers.Knows(a.User) { // no timeout for the cluster's users: their password check may wait long for its turn
+	if !i.clusterUsers.Knows(a.User) { // no timeout for the cluster's users: their password check may queue behind many others
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, i.options.ConnectTimeout)
 		defer cancel()

@@ -104,7 +104,7 @@ func openStore(o *Options, id *identity.Identity, log *zap.Logger) (*store.Store
 }
 
 // saveIdentity records in the data directory which node owns it. If members' addresses have changed, it also marks the directory so that
-// FoxMQ's first release refuses to open it, since that release would not recognize the directory as this node's.
+// FoxMQ's first release refuses to open it: with the new addresses, that release would mistake it for another cluster's.
 func saveIdentity(s *store.Store, id *identity.Identity) error {
 	return errors.Join(s.SetMoved(id.Moved()), id.Save())
 }
@@ -117,8 +117,8 @@ func (i *instance) disk() node.Disk {
 	return i.store
 }
 
-// lostDataDir returns where this node had data before, if its data directory is empty now. The evidence is a data directory that was moved
-// away, or a note beside the key file. Otherwise it returns "".
+// lostDataDir detects that this node has lost its data: the data directory is empty, but an earlier one was moved aside, or a note beside
+// the key file shows that one existed. It returns where the data was, or "" if there is no sign of a loss.
 func (i *instance) lostDataDir() string {
 	r := i.store.Recovered()
 	if !r.Empty || i.id.Book() == nil {
@@ -186,10 +186,10 @@ func (p *peers) hasPeers() bool {
 	}
 }
 
-// listenRetry is the pause between the attempts of a single node to open its port for new members.
+// listenRetry is how long a node that was alone waits before it tries again to open its cluster port for new members.
 const listenRetry = 5 * time.Second
 
-// run starts gossip as soon as there is a peer. If a node that has been alone cannot open its port, it keeps running and retries.
+// run starts gossip as soon as there is a peer. If a node that was alone so far cannot open its cluster port, it keeps running and retries.
 func (p *peers) run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -233,5 +233,5 @@ func (i *instance) newMembers() *rpc.Members {
 	})
 }
 
-// memberNumbers returns the member numbers of the present list.
+// memberNumbers returns the numbers of the cluster's current members.
 func (i *instance) memberNumbers() []int { return membership.Numbers(i.node.Node().List().Members) }
