@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Token returns the token that a running node has made for itself.
+// Token returns the admin token that the running node generated. The node names the token's file when it refuses a request without one.
 func (n *Node) Token() string {
 	n.t.Helper()
 	var refusal struct {
@@ -24,7 +24,7 @@ func (n *Node) Token() string {
 	return strings.TrimSpace(string(token))
 }
 
-// Request sends a request to the node's API, with a token unless that is "", and with a body as JSON unless that is nil.
+// Request sends a request to the node's admin API. An empty token or a nil body is left out; any other body is sent as JSON.
 func (n *Node) Request(token, method, path string, body any) (code int, answer []byte) {
 	n.t.Helper()
 	check := func(err error) {
@@ -38,7 +38,7 @@ func (n *Node) Request(token, method, path string, body any) (code int, answer [
 	}
 	req, err := http.NewRequest(method, "http://"+n.Admin+path, &encoded)
 	check(err)
-	req.Close = true // the node may be restarted before the next one
+	req.Close = true // do not reuse the connection: the node may be restarted before the next request
 	req.Header.Set("Content-Type", "application/json")
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)

@@ -15,9 +15,9 @@ import (
 // daemon is the package that the tests run.
 const daemon = "github.com/foxmq/foxmq/cmd/foxmq"
 
-// build builds the program under test once for all tests of a process. Go skips linking if the output file is up to date, so build
-// starts from a hard link to the binary that other tests left, and leaves its own for them. That is safe because Go replaces the file
-// and never writes into it.
+// build builds the program under test, once per test process. To save time it first hard-links the binary of an earlier test process to the
+// output path, since "go build" skips linking if its output is up to date. Afterwards it saves its own binary as "latest" for the next
+// process. Sharing the file is safe because Go replaces an output file and never writes into it.
 var build = sync.OnceValues(func() (string, error) {
 	if err := touchSources(); err != nil {
 		return "", err
@@ -35,7 +35,7 @@ var build = sync.OnceValues(func() (string, error) {
 	return bin, err
 })
 
-// compile builds the daemon of the module in a directory, with these flags and those in FOXMQ_BUILD, such as -race.
+// compile builds foxmq from the module in the given directory, with these build flags and those in $FOXMQ_BUILD, such as -race.
 func compile(module, name string, flags ...string) (string, error) {
 	dir, err := binaries()
 	if err != nil {
@@ -51,7 +51,7 @@ func compile(module, name string, flags ...string) (string, error) {
 	return bin, nil
 }
 
-// binaries makes the directory for what is built.
+// binaries returns this process's directory for built programs. The first call creates it.
 var binaries = sync.OnceValues(func() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

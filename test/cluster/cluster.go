@@ -25,7 +25,7 @@ const Patience = kit.Patience
 // Cluster is a set of nodes with one address book. It is stopped when the test ends.
 type Cluster struct {
 	Nodes   []*Node
-	Network *Network // between the nodes; nil if they talk directly on loopback
+	Network *Network // relays the traffic between the nodes; nil if they connect directly on loopback
 
 	t      testing.TB
 	dir    string
@@ -37,19 +37,19 @@ type Cluster struct {
 type Config struct {
 	Nodes   int
 	Spares  int      // additional nodes, which are not members and do not run before Join
-	Behind  bool     // with a Network between the nodes
+	Behind  bool     // route the traffic between the nodes through a Network, which can inject faults
 	Seed    uint64   // seeds the Network's random faults
-	Flags   []string // for every node
-	Keep    bool     // keeps the directory of a failed test and logs its path; with FOXMQ_KEEP, of any test
+	Flags   []string // extra flags of "foxmq run" for every node
+	Keep    bool     // keep the directory of a failed test and log its path; with FOXMQ_KEEP set, also if it passes
 	DataDir string   // parent of the nodes' data directories; empty: the configuration directory
 	Doors   bool     // adds listeners for TLS, QUIC and a Unix socket
 	Host    string   // address that everything listens on; empty: 127.0.0.1
-	Away    []int    // nodes that only Restart starts; if there are any, New does not wait for readiness
+	Away    []int    // nodes that New does not start, but Restart can; if there are any, New does not wait for readiness
 
-	Files map[string]string // more files of the configuration, by name
+	Files map[string]string // extra files for the configuration directory: contents by file name
 
-	// Programs holds the program of each node. Nodes beyond its end run the program under test. The first node's program writes the
-	// address book.
+	// Programs holds the foxmq binary of each node, by index. A node without an entry runs the binary under test. The first node's binary
+	// also writes the address book.
 	Programs []Program
 }
 
@@ -118,7 +118,7 @@ func (c *Cluster) startAll(udp []int) {
 	for i := range udp {
 		c.add(i, c.addr(udp[i]), "--secret-key-file", filepath.Join(c.dir, fmt.Sprintf("key_%d.pem", i)))
 	}
-	c.t.Cleanup(func() { Kill(c.Nodes...) }) // all at once, so that none sees the others go
+	c.t.Cleanup(func() { Kill(c.Nodes...) }) // all at once, so that no node logs the loss of its peers
 	for i, node := range c.Nodes {
 		if node.spare = i >= c.config.Nodes; !node.spare && !slices.Contains(c.config.Away, i) {
 			node.Start()
@@ -131,7 +131,7 @@ func (c *Cluster) startAll(udp []int) {
 	}
 }
 
-// add prepares one more node, which runs the program of that member.
+// add appends a node to c.Nodes without starting it. The node uses the foxmq binary that is configured for the given member.
 func (c *Cluster) add(member int, udp string, flags ...string) {
 	c.t.Helper()
 	i, tcp := len(c.Nodes), kit.FreePorts(c.t, 3, "tcp")
@@ -148,7 +148,7 @@ func (c *Cluster) add(member int, udp string, flags ...string) {
 	c.Nodes = append(c.Nodes, n)
 }
 
-// addr is where a node listens on a port.
+// addr returns the address of a port on the cluster's host.
 func (c *Cluster) addr(port int) string {
 	if c.config.Host == "" {
 		return kit.Loopback(port)
@@ -185,13 +185,13 @@ func (c *Cluster) WaitNotReady(i int) {
 // Pid returns the process id of the node.
 func (c *Cluster) Pid(i int) int { return c.Nodes[i].cmd.Process.Pid }
 
-// Restart starts a node that has ended again.
+// Restart starts a node whose process has ended or was never started.
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
 	c.Nodes[i].Start()
 }
 
-// StartDouble starts a second process with a node's key, but with its own directory and addresses. It returns its index in Nodes.
+// StartDouble starts a second process with a node's key but its own directory and addresses. It returns the new node's index in Nodes.
 func (c *Cluster) StartDouble(of int) int {
 	c.t.Helper()
 	i := len(c.Nodes)

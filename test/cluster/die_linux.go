@@ -2,7 +2,7 @@ package cluster
 
 import "syscall"
 
-// dieWithParent makes a node end with the test that started it, however that ends.
+// dieWithParent returns attributes that make Linux kill a node when the test process exits, even if the test crashes.
 func dieWithParent() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }

@@ -116,8 +116,8 @@ const (
 	ancientRounds = 40
 )
 
-// Flood publishes through a node more than nodes keep of their log. After that, a node that missed it or lost its data can only catch up
-// from a checkpoint.
+// Flood publishes, through the given node, more data than nodes keep in their logs. After that, a node that missed these messages or lost
+// its data can catch up only from a checkpoint.
 func (c *Cluster) Flood(node int) {
 	c.t.Helper()
 	p, payload := kit.Dial(c.t, c.Nodes[node].MQTT, client.Options{Inflight: 8}), make([]byte, 1<<20)

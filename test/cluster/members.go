@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Present returns the nodes that are members, or about to be. A node's index in Nodes is its number.
+// Present returns the indexes in Nodes of the nodes that are members or are joining. An index is also the node's member number.
 func (c *Cluster) Present() (nodes []int) {
 	for i, n := range c.Nodes {
 		if !n.spare {
@@ -32,7 +32,7 @@ func (c *Cluster) Spares(count int) (nodes []int, addrs []string) {
 	return nodes, addrs
 }
 
-// Members runs foxmq members with the admin listeners of these nodes, and returns what it says.
+// Members runs the command "foxmq members" against the admin listeners of the given nodes, and returns its output.
 func (c *Cluster) Members(at []int, args ...string) (string, error) {
 	cmd := exec.Command(Binary(c.t), append([]string{"members"}, args...)...)
 	for _, i := range at {
@@ -42,7 +42,7 @@ func (c *Cluster) Members(at []int, args ...string) (string, error) {
 	return string(out), err
 }
 
-// Propose has these nodes approve a change, and returns the address book that was written for it.
+// Propose runs "foxmq members" so that the given nodes approve a change of members. It returns the path of the new address book.
 func (c *Cluster) Propose(at []int, args ...string) (book string) {
 	c.t.Helper()
 	dir, err := os.MkdirTemp(c.dir, "list-")
@@ -56,7 +56,7 @@ func (c *Cluster) Propose(at []int, args ...string) (book string) {
 	return filepath.Join(dir, "address-book.toml")
 }
 
-// Join starts nodes as newcomers, each with a copy of that book and its key, and with whatever its data directory holds.
+// Join starts nodes as new members. Each gets a copy of the directory with the given address book and its key, and keeps its data.
 func (c *Cluster) Join(book string, nodes ...int) {
 	c.t.Helper()
 	for _, i := range nodes {
@@ -78,7 +78,7 @@ func (c *Cluster) AwaitRemoved(i int) {
 	}
 }
 
-// AwaitList waits until the node is a ready member of the list with that number, at a level at which members can change.
+// AwaitList waits until the node is ready, uses the member list with the given number, and is at a machine level that allows changes.
 func (n *Node) AwaitList(number uint64) {
 	n.t.Helper()
 	n.Await(fmt.Sprintf("list %d", number), func() bool {

@@ -13,9 +13,9 @@ import (
 // Link says what happens to the datagrams from one node to another. The zero value passes all of them on at once.
 type Link struct {
 	Cut       bool          // nothing passes
-	Loss      float64       // share of the datagrams that is lost, 0 to 1
-	Duplicate float64       // share that comes twice
-	Delay     time.Duration // of every datagram
+	Loss      float64       // fraction of the datagrams that are lost, 0 to 1
+	Duplicate float64       // fraction of the datagrams that arrive twice
+	Delay     time.Duration // fixed delay of every datagram
 	Jitter    time.Duration // upper limit of a random extra delay for each datagram, which reorders them
 }
 
@@ -30,18 +30,18 @@ const maxDelayed = 4096
 type Network struct {
 	public  []*net.UDPConn // by node
 	private []*net.UDPAddr // by node
-	group   sync.WaitGroup // readers, and datagrams that are delayed
+	group   sync.WaitGroup // waits for the goroutines that read sockets or send delayed datagrams
 
 	mu    sync.Mutex
 	links [][]link // [from][to]; guarded by mu
 }
 
-// link is one direction.
+// link is the state of the path from one node to another, in one direction.
 type link struct {
 	Link
 	rng     *rand.Rand
-	delayed int      // datagrams under way
-	line    []parcel // those of them without jitter, the oldest first
+	delayed int      // number of delayed datagrams not yet sent
+	line    []parcel // the delayed datagrams that must keep their order (no jitter), oldest first
 }
 
 // parcel is a delayed datagram.
@@ -93,7 +93,7 @@ func (w *Network) ports() (public, private []int) {
 	return public, private
 }
 
-// carry passes on what is sent to the node's public address, until that is closed.
+// carry relays the datagrams that arrive at a node's public address, until that socket is closed.
 func (w *Network) carry(to int) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -133,7 +133,7 @@ func (w *Network) pass(from, to int, datagram []byte) {
 	}
 }
 
-// enqueue delays a datagram and keeps the order. A timer for each would reorder them, which QUIC takes for loss.
+// enqueue queues a delayed datagram in order. A separate timer for each datagram would reorder them, which QUIC treats as loss.
 func (w *Network) enqueue(from, to int, p parcel) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -157,7 +157,7 @@ func (w *Network) drain(from, to int) {
 	}
 }
 
-// draw draws how many copies of a datagram arrive and their delays, and reports whether the link keeps the order.
+// draw picks at random how many copies of a datagram arrive and their delays. It also reports whether the link keeps the order.
 func (w *Network) draw(from, to int) (copies int, delays [2]time.Duration, inOrder bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -197,7 +197,7 @@ func (w *Network) SetAll(l Link) {
 	}
 }
 
-// Heal makes all links pass everything on.
+// Heal removes the faults from all links.
 func (w *Network) Heal() { w.SetAll(Link{}) }
 
 // Partition cuts every link between the nodes named and all others.

@@ -25,18 +25,18 @@ type Node struct {
 	WebSockets string // address of the listener for MQTT over WebSocket
 	Admin      string // address of the admin listener
 
-	// With Config.Doors only.
+	// These fields are set only if Config.Doors is.
 	MQTTS            string       // address of the listener for MQTT over TLS
 	SecureWebSockets string       // address of the listener for MQTT over WebSocket over TLS
 	QUIC             *net.UDPAddr // address of the listener for MQTT over QUIC
-	UnixSocket       string       // path
+	UnixSocket       string       // path of the listener's Unix socket
 	Certificate      string       // file with the certificate of the TLS listeners
 
 	t       testing.TB
-	spare   bool // it is not a member
+	spare   bool // the node is not a member of the cluster at present
 	program Program
-	args    []string // for every program
-	log     string   // file with the output of all its processes
+	args    []string // arguments that the node gets whichever binary it runs
+	log     string   // file with the node's output, from all its starts
 	earlier int      // number of lines in that file before the last start
 	cmd     *exec.Cmd
 	done    chan struct{} // closed while there is no process
@@ -77,7 +77,7 @@ func tail(file string) []byte {
 	return bytes.Join(lines[max(0, len(lines)-40):], nil)
 }
 
-// Start starts the node, which has ended or is about to.
+// Start starts the node's process. It first waits until the previous process, if any, has exited.
 func (n *Node) Start(flags ...string) {
 	n.t.Helper()
 	<-n.done
@@ -152,7 +152,7 @@ func (n *Node) WaitReady() {
 	n.Await("the node to be ready", func() bool { ready, _ := n.Ready(); return ready })
 }
 
-// getTimeout is the timeout of Get. A paused node never answers.
+// getTimeout is the timeout of Get, which needs one because a paused node never answers.
 const getTimeout = 2 * time.Second
 
 // Get asks the admin listener for a page.
@@ -218,9 +218,9 @@ func (n *Node) ExpectSaidOnce(text string) {
 	}
 }
 
-// Program is a foxmq that a node runs. The zero value is the one under test.
+// Program is a foxmq binary for a node to run, such as an earlier release. The zero value means the binary under test.
 type Program struct {
-	Path  string   // of the binary; empty: the one under test
+	Path  string   // path of the binary; empty means the binary under test
 	Flags []string // flags of foxmq run that only this program gets
 }
 
@@ -232,7 +232,7 @@ func (p Program) path(t testing.TB) string {
 	return p.Path
 }
 
-// program returns what a node runs at first.
+// program returns the binary that the configuration gives node i.
 func (c *Cluster) program(i int) Program {
 	if i < len(c.config.Programs) {
 		return c.config.Programs[i]

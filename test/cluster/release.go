@@ -64,8 +64,8 @@ func keptRelease(release string) (string, error) {
 	return filepath.Join(filepath.Dir(dir), fmt.Sprintf("release-%.7s-%x", release, made[:8])), err
 }
 
-// releaseSource makes a directory with all that the release's program is built from. An error says what is missing and how
-// to get it.
+// releaseSource returns a new directory with the source code of a release, and checks that the modules it needs are available. An error
+// says what is missing and how to get it.
 func releaseSource(release string) (string, error) {
 	dir, err := binaries()
 	if err != nil {
@@ -83,7 +83,7 @@ func releaseSource(release string) (string, error) {
 	return dir, nil
 }
 
-// checkOut writes what the daemon of a commit is built from to a directory.
+// checkOut writes the source code of a commit, without test/ and docs/, to dir.
 func checkOut(commit, dir string) error {
 	git, err := exec.LookPath("git")
 	if err != nil {

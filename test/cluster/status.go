@@ -46,7 +46,7 @@ type Peer struct {
 	KeptAway  time.Duration
 }
 
-// Level is a node's machine level, and the highest that it supports. The first release reports neither, and is at level 1.
+// Level holds a node's machine level and, in Speaks, the highest level that it supports. The first release (level 1) reports neither.
 type Level struct {
 	Level  uint64 `json:"level"`
 	Speaks uint64 `json:"speaks"`
@@ -79,7 +79,7 @@ func (c *Cluster) Log(i int) []string {
 	return c.Nodes[i].Log()
 }
 
-// Metrics are those of a node by name and labels, without foxmq_.
+// Metrics holds a node's metric values. A key is the metric's name with its labels, without the prefix "foxmq_".
 type Metrics map[string]float64
 
 // Metrics asks a node for its metrics until it answers.

@@ -1,4 +1,4 @@
-// Package databases runs the database servers of Debian's packages for tests.
+// Package databases runs real database servers for tests. It expects them where Debian's packages install them.
 package databases
 
 import (
@@ -28,8 +28,8 @@ type Server struct {
 	dir     string
 	as      []string // options of setpriv: the user that the server runs as
 	command []string
-	signal  os.Signal // ends it at once
-	client  []string  // runs the SQL or the commands that it is given as input
+	signal  os.Signal // the signal that stops the server immediately
+	client  []string  // command line of a client that runs the SQL or Redis commands on its standard input
 	process *os.Process
 }
 
@@ -98,7 +98,7 @@ func (s *Server) answers() bool {
 	return err == nil
 }
 
-// launch starts the server and has it end with the test.
+// launch starts the server and arranges for it to stop when the test ends.
 func (s *Server) launch() {
 	s.t.Helper()
 	s.t.Cleanup(s.Stop)
@@ -115,7 +115,7 @@ func (s *Server) Stop() {
 	s.process = nil
 }
 
-// Run runs statements of SQL, or commands.
+// Run runs SQL statements, or Redis commands on a Redis server, and fails the test on an error.
 func (s *Server) Run(sql string) {
 	s.t.Helper()
 	if out, err := s.run(sql); err != nil {
@@ -129,7 +129,7 @@ func (s *Server) run(sql string) ([]byte, error) {
 	return cmd.CombinedOutput()
 }
 
-// program returns a command that ends with the test, however that ends.
+// program returns a command whose process is killed when the test process exits, even if the test crashes.
 func (s *Server) program(command []string) *exec.Cmd {
 	return exec.Command("setpriv", slices.Concat([]string{"--pdeathsig=KILL"}, s.as, command)...)
 }

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the files anew that tests compare with, to be reviewed")
+var update = flag.Bool("update", false, "rewrite the files of expected output; review the changes afterwards")
 
-// Compare fails the test unless the file holds that text.
+// Compare fails the test unless the file at path contains exactly got. With -update it first writes got to the file.
 func Compare(t testing.TB, path, got string) {
 	t.Helper()
 	if *update {
@@ -51,7 +51,7 @@ func Files(t *testing.T, pattern string, test func(t *testing.T, path, text stri
 	t.Helper()
 	files, err := filepath.Glob(pattern)
 	if err != nil || len(files) == 0 {
-		t.Fatalf("nothing is %s: %v", pattern, err)
+		t.Fatalf("no file matches %s: %v", pattern, err)
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), filepath.Ext(file)), func(t *testing.T) {

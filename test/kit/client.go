@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Dial connects a client until the test ends.
+// Dial connects a client, which is closed when the test ends.
 func Dial(t testing.TB, addr string, o client.Options) *client.Client {
 	t.Helper()
 	c, err := client.Dial(Context(t), addr, o)

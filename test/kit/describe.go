@@ -11,7 +11,7 @@ import (
 // identifiers. A nil packet is "closed".
 func Describe(packet mqtt.Packet) string { return describe(packet, false) }
 
-// DescribeFully formats a packet as Describe does, and adds packet identifiers and the encoded forwarded properties of a PUBLISH.
+// DescribeFully is like Describe, but adds packet identifiers and the raw PUBLISH properties that a broker forwards to subscribers.
 func DescribeFully(packet mqtt.Packet) string { return describe(packet, true) }
 
 func describe(packet mqtt.Packet, fully bool) string {
@@ -52,7 +52,7 @@ func identifier(id uint16, shown bool) string {
 	return fmt.Sprintf(" #%d", id)
 }
 
-// failure returns a code that is not 0, in hexadecimal.
+// failure formats a reason code in hexadecimal, or returns "" for success.
 func failure(code mqtt.ReasonCode) string {
 	if code == mqtt.Success {
 		return ""

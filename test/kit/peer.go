@@ -37,7 +37,7 @@ func Enter(addr string, c *mqtt.Connect) (*Peer, *mqtt.Connack, error) {
 	return EnterThrough(conn, c)
 }
 
-// EnterThrough sends CONNECT on conn and returns the CONNACK. It closes conn if there is none.
+// EnterThrough sends CONNECT on conn and returns the CONNACK. It closes conn if no CONNACK arrives.
 func EnterThrough(conn net.Conn, c *mqtt.Connect) (*Peer, *mqtt.Connack, error) {
 	if c.Version == 0 {
 		c.Version = mqtt.V5
@@ -105,7 +105,7 @@ func TryConnect(t testing.TB, addr string, c mqtt.Connect) *Raw {
 	return TryConnectThrough(t, conn, c)
 }
 
-// TryConnectThrough sends CONNECT on conn, and accepts any CONNACK. It sets the flags for a user name or password that is not empty.
+// TryConnectThrough sends CONNECT on conn, and accepts any CONNACK. It sets HasUsername and HasPassword if c has such values.
 func TryConnectThrough(t testing.TB, conn net.Conn, c mqtt.Connect) *Raw {
 	t.Helper()
 	c.HasUsername, c.HasPassword = c.HasUsername || c.Username != "", c.HasPassword || len(c.Password) > 0

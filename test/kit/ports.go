@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// The ports are below the range for outgoing connections, so that no client takes the port of a node that is restarting. Each test
-// process owns a block of ports and cycles through it, so that the nodes of other processes do not take them either.
+// Tests use ports below the system's ephemeral range, so that no outgoing connection takes the port of a restarting node. Each test process
+// reserves a block of ports and cycles through it, so that the nodes of other test processes do not take them either.
 const (
 	firstPort = 12000
 	lastPort  = 32000
@@ -27,7 +27,7 @@ var block struct {
 	last  int // the last port handed out, as an offset from first
 }
 
-// FreePorts returns n ports of loopback on which nobody listens. The network is tcp or udp.
+// FreePorts returns n unused loopback ports. The network is "tcp" or "udp".
 func FreePorts(t testing.TB, n int, network string) []int {
 	t.Helper()
 	block.Lock()
@@ -54,13 +54,13 @@ func FreePorts(t testing.TB, n int, network string) []int {
 	return ports
 }
 
-// FreeAddr returns an address on loopback at which nobody listens.
+// FreeAddr returns a loopback address with an unused port.
 func FreeAddr(t testing.TB, network string) string {
 	t.Helper()
 	return Loopback(FreePorts(t, 1, network)[0])
 }
 
-// Loopback returns the address of a port.
+// Loopback returns the address of a port on 127.0.0.1.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // free reports whether addr can be listened on. It blocks forks meanwhile, since a child would hold the socket until its exec.

@@ -1,5 +1,5 @@
-// Package level1 loads recordings of the program of commit 2afcfe3, which defines level 1 of the state machine. Tests compare every
-// later program with them.
+// Package level1 loads recorded results of the first release, commit 2afcfe3, whose behaviour defines level 1 of the state machine. Tests
+// check that the current code still gives the same results.
 //
 // To make a recording again, remove its file and run its test with -record, with the code of that commit.
 package level1
@@ -14,12 +14,12 @@ import (
 	"testing"
 )
 
-// commit is the one whose program is level 1.
+// commit is the release that defines level 1.
 const commit = "2afcfe3"
 
-var record = flag.Bool("record", false, "make the records of level 1 that are missing; only with the code of commit "+commit)
+var record = flag.Bool("record", false, "create missing level 1 recordings; works only with the code of commit "+commit)
 
-// Recording reports whether the records that are missing are to be made.
+// Recording reports whether the -record flag is set, which asks tests to create missing recordings.
 func Recording() bool { return *record }
 
 // Load reads the recording in a file. If -record is set and the file is missing, it first writes the result of make() there. That function

@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/inproc"
 )
 
-// Node is the node.
+// Node is a cluster of one node that runs in the test's process.
 type Node struct {
 	Addr string // where it listens, on loopback TCP; the same after Restart
 
@@ -46,7 +46,7 @@ func start(t testing.TB, change ...func(*foxmq.Options)) *Node {
 	return n
 }
 
-// serve lets the present server take the connections of Dial.
+// serve makes the currently running server accept the connections that Dial creates.
 func (n *Node) serve() {
 	server := n.cluster.Server(0)
 	go func() { _ = server.Serve(n.inside.Listen()) }() // until the server ends
@@ -70,7 +70,7 @@ func (n *Node) End() {
 	n.cluster.Stop(0)
 }
 
-// Dial connects within the process, as a program that embeds FoxMQ and has the given name. With "" it connects as an ordinary client.
+// Dial opens an in-process connection, as an embedding program with the given name would. With "" it connects as an ordinary client.
 func (n *Node) Dial(ctx context.Context, program string) (net.Conn, error) {
 	ours, theirs := inproc.New(program)
 	if err := n.inside.Offer(ctx, theirs); err != nil {

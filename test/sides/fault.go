@@ -9,11 +9,11 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Fault describes how a Relay misbehaves. The server does not get the data that triggers it.
+// Fault describes how a Relay, the proxy between a bridge and a server, misbehaves. The server does not get the data that triggers it.
 type Fault struct {
-	At     string // the text in a bridge's data that triggers it; "": any data, in either direction
-	Answer string // what the bridge gets instead
-	Hang   bool   // the connection then stays open and passes nothing any more; otherwise it is closed
+	At     string // the fault triggers when the bridge sends this text; if empty, on any data in either direction
+	Answer string // sent to the bridge in place of the server's answer
+	Hang   bool   // after the fault the connection stays open but passes no data; otherwise it is closed
 
 	// Reply is used instead of Answer and Hang if set, and the connection stays open. It returns the answer for the bridge, and the data
 	// that the server still gets.
@@ -26,7 +26,7 @@ func (r *Relay) Misbehave(f Fault) (end func()) {
 	return func() { r.fault.Store(nil) }
 }
 
-// AnswerMQTT returns a fault that answers the packets which contain a text, instead of the broker.
+// AnswerMQTT returns a fault that keeps MQTT packets containing the given text from the broker, and replies to each with answer(packet).
 func AnswerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet) Fault {
 	return Fault{At: at, Reply: func(data []byte) (answers, rest []byte) {
 		for packets := mqtt.NewReader(bufio.NewReader(bytes.NewReader(data)), v, len(data)); ; {
@@ -47,7 +47,7 @@ func AnswerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet)
 type link struct {
 	bridge net.Conn
 	broken atomic.Bool
-	tail   []byte // the end of the bridge's last data, since a text may be split between two reads
+	tail   []byte // the last bytes that the bridge sent, kept because Fault.At may be split between two reads
 }
 
 // request returns the part of the bridge's data that the server gets. With a nil fault that is all of it.
@@ -72,7 +72,7 @@ func (l *link) request(f *Fault, data []byte) []byte {
 	return nil
 }
 
-// passesAnswer reports whether the bridge gets what the server has just sent.
+// passesAnswer reports whether the server's data may go to the bridge. A fault with an empty At breaks the link here.
 func (l *link) passesAnswer(f *Fault) bool {
 	if f != nil && f.At == "" {
 		l.fail(f)

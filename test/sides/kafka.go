@@ -41,12 +41,12 @@ func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 	return s
 }
 
-// Hide has the broker deny that a topic exists, until the caller removes the returned fault.
+// Hide makes the broker answer that the topic does not exist, until the caller removes the returned fault.
 func (s *KafkaServer) Hide(topic string) *kfake.FaultHandle {
 	return s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1})
 }
 
-// advertised makes the broker send its clients to the relay.
+// advertised is a listener that reports the relay's address as its own, so that the broker's metadata directs clients to the relay.
 type advertised struct {
 	net.Listener
 	addr net.Addr

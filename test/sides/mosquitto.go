@@ -21,7 +21,7 @@ type MosquittoServer struct {
 	log    string
 }
 
-// As root, Mosquitto would change to a user who cannot read the test's directory. For other users the line has no effect.
+// Without the line "user root", a Mosquitto started by root would switch to a user who cannot read the test's directory.
 const mosquittoConfig = `user root
 listener %s 127.0.0.1
 allow_anonymous true

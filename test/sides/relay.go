@@ -22,8 +22,8 @@ import (
 
 // Relay is a TCP proxy between bridges and a server. It can cut the bridges off while the test still reads from the server.
 type Relay struct {
-	Addr   string // for bridges
-	Direct string // of the server itself
+	Addr   string // the address that bridges connect to
+	Direct string // the address of the server itself
 
 	t          testing.TB
 	delay      atomic.Int64
@@ -66,7 +66,7 @@ func (r *Relay) Start() {
 	})
 }
 
-// Slow delays each of the server's answers; 0 ends that.
+// Slow delays each of the server's answers. A delay of 0 turns this off.
 func (r *Relay) Slow(delay time.Duration) { r.delay.Store(int64(delay)) }
 
 func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
@@ -109,7 +109,7 @@ func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
 	}
 }
 
-// Secure demands TLS and a client certificate from now on. It writes cert.pem and key.pem, which serve both ends.
+// Secure makes the relay require TLS and a client certificate. It writes cert.pem and key.pem to dir; relay and bridge both use them.
 func (r *Relay) Secure(dir string) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must(r.t, err)

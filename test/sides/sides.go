@@ -13,8 +13,8 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Refused is a target that every server refuses for good: a Kafka topic, a stream or an MQTT topic. The webhook and Mosquitto
-// also refuse the topics below it.
+// Refused names a Kafka topic, Redis stream or MQTT topic to which the test servers always refuse messages. The webhook and Mosquitto also
+// refuse the topics below it.
 const Refused = "refused"
 
 // Server has the methods that all these remote systems share.
@@ -23,16 +23,16 @@ type Server interface {
 	Start()
 	Slow(time.Duration)
 	Secure(dir string)
-	// Read returns all that has arrived so far. It works while the server is stopped for bridges.
+	// Read returns all messages that have arrived so far. It also works after Stop, which only cuts off bridges.
 	Read() []Got
 }
 
 // Got is a message that has arrived at a server.
 type Got struct {
-	Target  string // the Kafka topic, stream or MQTT topic
-	Topic   string // the MQTT topic
+	Target  string // where it arrived: the Kafka topic, Redis stream or MQTT topic
+	Topic   string // the MQTT topic that the bridge sent with it
 	ID      string // the idempotency key
-	Origin  string // the ID with which it came into the cluster; only at the webhook
+	Origin  string // the user property foxmq-origin: its ID in the system that a bridge imported it from; webhook only
 	Payload string
 }
 
@@ -55,7 +55,7 @@ func (a *arrivals) Read() []Got {
 	return slices.Clip(a.got)
 }
 
-// Need skips the test if a program is not installed.
+// Need skips the test if a program is not installed, or fails it if the variable CI is set.
 func Need(t testing.TB, program string) {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil && os.Getenv("CI") != "" {
@@ -75,7 +75,7 @@ func freeAddr(t testing.TB) string {
 	return kit.FreeAddr(t, "tcp")
 }
 
-// run runs a server until the test ends, however that ends, and waits until it listens.
+// run starts a server and waits until it listens. The server is killed when the test ends, even if the test process crashes.
 func run(t testing.TB, addr string, command ...string) {
 	t.Helper()
 	Need(t, command[0])

@@ -17,7 +17,7 @@ func main() {
 	addr := flag.String("addr", "127.0.0.1:1883", "`host:port` to listen on")
 	flag.Parse()
 	limits := mochi.NewDefaultServerCapabilities()
-	limits.MaximumClientWritesPending = 16_384 // no load has more than 10,000 messages on their way to one client
+	limits.MaximumClientWritesPending = 16_384 // no benchmark has more than 10,000 messages in flight to one client
 	limits.MaximumInflight = math.MaxUint16
 	server := mochi.New(&mochi.Options{Capabilities: limits})
 	if err := errors.Join(
