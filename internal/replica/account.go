@@ -10,28 +10,28 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// A pool is a limited resource of the state, such as sessions or retained bytes. An account records how much of each pool one holder uses.
-// Accounts are computed from the other records and are not stored. A holder may use only part of a pool, its share. Shares are not enforced
-// until the cluster is upgraded to level.Shares.
+// A pool is a limited resource of the state, such as sessions or retained bytes. An account records how much of each pool one holder (a
+// user, bridge or operator) uses. Accounts are not stored: they are computed from the stored state. A holder may use only part of a pool,
+// its share. Shares are not enforced until the cluster is upgraded to level.Shares.
 
-// HolderKind says what a Holder is. The numbers are stored.
+// HolderKind is the kind of a Holder. The numeric values are stored on disk, so they must not change.
 type HolderKind uint8
 
 // The kinds of holders.
 const (
-	UnknownHolder  HolderKind = iota // holds the retained messages and queues that were created below level.Shares
-	UserHolder                       // a user; all anonymous clients are the user without a name
-	OperatorHolder                   // operators and programs that embed a node; if Name is set, the holder of just that work queue
-	BridgeHolder                     // a bridge, which holds the messages that it has retained
+	UnknownHolder  HolderKind = iota // is charged for retained messages and queues that were created below level.Shares
+	UserHolder                       // a user; all anonymous clients together count as one user with an empty name
+	OperatorHolder                   // operators and programs that embed a node; with a Name, one work queue of an operator
+	BridgeHolder                     // a bridge, which is charged for the retained messages that it has imported
 )
 
 // Holder identifies the user, operator or bridge that is charged for a part of the state.
 type Holder struct {
 	Kind HolderKind
-	Name string // of a user, bridge or queue
+	Name string // the name of the user, bridge or queue
 }
 
-// maxHolderName bounds a user's name in a record, so that the fixed bytes charged for each message (messageOverhead) cover it.
+// maxHolderName bounds the length of a stored user name, so that it fits in the fixed bytes charged for each message (messageOverhead).
 const maxHolderName = 128
 
 // UserNamed returns the holder for a user. A name longer than maxHolderName is shortened, and a hash of the full name is appended.
@@ -75,8 +75,8 @@ type account struct {
 	Holder
 	held   Amounts
 	quota  *quota // nil unless an operator has set a quota
-	parked int    // bytes of new messages held back while its sessions catch up from the history; see maxParkedTotal
-	pins   int    // sessions and running commands that refer to the account; it is not removed while there are any
+	parked int    // bytes of new messages buffered while the holder's sessions catch up from the history; see maxParkedTotal
+	pins   int    // number of sessions and running commands that refer to the account; it is not removed while this is above 0
 }
 
 func (a *account) add(p Pool, n int) { a.held[p] += int64(n) }
@@ -116,8 +116,8 @@ func (all *accounts) removeIfUnused(a *account) {
 	}
 }
 
-// owner returns the account that pays for a new retained message or queue. Below level.Shares their records name no holder, so the unknown
-// holder pays.
+// owner returns the account that is charged for a new retained message or queue: normally a. Below level.Shares these are stored without a
+// holder, so owner returns the account of the unknown holder.
 func (m *Machine) owner(a *account) *account {
 	if m.level < level.Shares {
 		return m.accounts.of(Holder{})
@@ -125,7 +125,7 @@ func (m *Machine) owner(a *account) *account {
 	return a
 }
 
-// holderMark is the prefix of a record that names its holder. No other record begins with these bytes.
+// holderMark is the prefix of a stored value (record) that names its holder. A record without a holder never begins with these bytes.
 var holderMark = []byte{0, 0, 0}
 
 // appendHolder appends the account's holder as the prefix of a record. It appends nothing if the account is nil or its holder unknown.

@@ -18,9 +18,9 @@ const (
 	PoolRetained
 	PoolRetainedBytes
 	PoolQueues
-	PoolWaiting // messages that wait in sessions (deliveries) and work queues (jobs)
+	PoolWaiting // messages that are queued for sessions or in work queues
 	PoolWaitingBytes
-	PoolDirect // messages to one client ($to/), charged to their senders; they count towards PoolWaiting's limit
+	PoolDirect // queued messages to one client ($to/), charged to their senders; they share the limit of PoolWaiting
 	PoolDirectBytes
 
 	Pools // the number of pools
@@ -42,8 +42,8 @@ func (l *Limits) Size(p Pool) int64 {
 	}[p])
 }
 
-// maxCountReserve bounds the reserve of pools that count items: the part that a user who holds most of the pool must leave free for others.
-// With this bound, one user can still hold a million items in a pool of 2²⁰ (1,048,576).
+// maxCountReserve applies to pools that count items rather than bytes. It bounds the reserve: the part of a pool that its largest user must
+// leave free for others. With this bound, one user can still hold a million items in a pool of 2²⁰ (1,048,576).
 const maxCountReserve = 1 << 15
 
 func countPool(size, used int) share.Pool {
@@ -84,7 +84,7 @@ func (m *Machine) exceeds(a *account, p Pool, room share.Pool, more, own int) ex
 	return excess{}
 }
 
-// allows reports whether e is empty. If not, it counts the refusal, and the caller must tell the client.
+// allows reports whether no share or quota is exceeded. Otherwise it counts a refusal, and the caller must send the client an error.
 func (m *Machine) allows(e excess) bool {
 	if e.found() {
 		reason := loss.ShareRefused
@@ -101,8 +101,8 @@ func (m *Machine) exceedsSubscriptions(a *account, cost int) excess {
 	return m.exceeds(a, PoolSubscriptionBytes, bytePool(m.limits.SubscriptionBytes, m.sessions.subscriptionBytes), cost, cost)
 }
 
-// chargeSubscription charges a session's account for a subscription, its progress through the retained messages (cursor), or a membership
-// in a work queue. A negative cost releases the charge.
+// chargeSubscription charges cost bytes to a session's account: for a subscription, for a cursor (a subscription's progress through the
+// retained messages), or for a membership in a work queue. A negative cost releases the charge.
 func (m *Machine) chargeSubscription(s *session, cost int) {
 	m.sessions.subscriptionBytes += cost
 	s.subscriptionBytes += cost

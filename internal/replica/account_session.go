@@ -6,19 +6,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// A session is charged to the user of its last connection. The charge includes its will, subscriptions and queued deliveries.
+// A session is charged to the user who connected to it last. The charge includes its will, subscriptions and queued messages.
 
-// heldBy reports whether the session counts as the account's own when a new connection replaces it. A session that has no user and was
-// connected below level.Shares counts for any account, because it may be from a time when sessions did not record their users.
+// heldBy reports whether the session, which a new connection is about to replace, counts as belonging to the account. A session without a
+// user that last connected below level.Shares belongs to every account, because an older release may not have recorded its user.
 func (s *session) heldBy(a *account) bool {
 	return s != nil && (s.account == a || s.user == "" && !s.anonymous)
 }
 
-// BarredBy reports whether the CONNECT must be refused because a session of the given user has its client ID. A session of an anonymous
-// client never reserves its client ID, because then anybody could lock a user out.
+// BarredBy reports whether the CONNECT must be refused because its client ID is in use by a session of the given user. A session of an
+// anonymous client never reserves its client ID, because then anybody could lock a user out.
 func (c *Connect) BarredBy(user string) bool { return c.Bound && user != "" && user != c.User }
 
-// Bars reports whether the CONNECT would be Refused because its client ID is bound to another user.
+// Bars reports whether the CONNECT would be Refused because its client ID is reserved by another user's session (see Connect.Bound).
 func (m *Machine) Bars(c *Connect) bool {
 	old := m.sessions.byClient[c.ClientID]
 	return old != nil && c.BarredBy(old.user)

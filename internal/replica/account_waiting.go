@@ -11,18 +11,18 @@ import (
 // a direct message ($to/) to its sender. A fixed overhead is charged for every delivery or job. The message itself is charged once per
 // account, however many of its sessions and queues wait for it.
 
-// claims counts the deliveries and jobs of one message by account. Most messages have one account, which is stored without a map.
+// claims counts, for each account, the deliveries and jobs of one message. Most messages have only one account, which needs no map.
 type claims struct {
 	first  *account // nil if count is 0
 	others map[*account]int32
-	count  int32 // deliveries and jobs of the account first
+	count  int32 // number of deliveries and jobs of the account in the field first
 	peak   int32 // the highest number of entries that the map others has had
 }
 
 func (c *claims) has(a *account) bool { return c.first == a || c.others[a] > 0 }
 
-// add counts one more (sign 1) or one fewer (sign -1) delivery or job for the account, and reports whether that was the account's first or
-// last one.
+// add counts one more (sign 1) or one fewer (sign -1) delivery or job for the account. It reports whether it has added the account's first
+// delivery or job of this message, or removed the last.
 func (c *claims) add(a *account, sign int) (only bool) {
 	if c.first == nil && c.others[a] == 0 {
 		c.first = a
@@ -52,8 +52,8 @@ func (c *claims) add(a *account, sign int) (only bool) {
 	return true
 }
 
-// payer returns the account that is charged for a delivery of the queued message b, and the pool p that counts such deliveries. The pool
-// p+1 counts their bytes.
+// payer returns the account that is charged for a delivery of the queued message b, and the pool that counts such deliveries. The pool with
+// the next higher number counts their bytes.
 func (b *body) payer(recipient *account) (*account, Pool) {
 	if b.sender != nil {
 		return b.sender, PoolDirect
@@ -81,7 +81,7 @@ func (m *Machine) waitingPools() (count, bytes share.Pool) {
 	return countPool(m.limits.Queued, m.counts.Queued), bytes
 }
 
-// exceedsWaiting checks the shares for n more deliveries or jobs of a message. The argument own is the size of each without the message.
+// exceedsWaiting checks share and quota for n more deliveries or jobs of a message. Each takes own bytes in addition to the message.
 func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess {
 	a, p := b.payer(recipient)
 	count, bytes := m.waitingPools()
@@ -92,8 +92,8 @@ func (m *Machine) exceedsWaiting(recipient *account, b *body, n, own int) excess
 	return cmp.Or(m.exceeds(a, p, count, n, n), m.exceeds(a, p+1, bytes, own+oneIf(b.uses == 0)*size, own+oneIf(!b.claims.has(a))*size))
 }
 
-// exceedsDelivery checks the shares for one more delivery to a session. For a direct message it also checks the sender's share of that
-// session's queue.
+// exceedsDelivery checks whether one more delivery to a session would exceed a share or quota. For a direct message it also checks the
+// sender's share of that session's queue.
 func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 	if e := m.exceedsWaiting(s.account, b, 1, own); e.found() || b.sender == nil {
 		return e
@@ -103,8 +103,8 @@ func (m *Machine) exceedsDelivery(s *session, b *body, own int) excess {
 		m.exceeds(b.sender, PoolDirectBytes, bytePool(m.limits.QueueBytes, direct.bytes), size, size))
 }
 
-// exceedsJobs checks the shares for n more jobs of a message. Work queues may not use the reserve, the part of the pool of deliveries that
-// heavy users must leave free. So sessions always have some room that work queues cannot take, even if the queues belong to the same user.
+// exceedsJobs checks whether n more jobs of a message would exceed a share or quota. Work queues may not use the reserve (the part of the
+// pool that heavy users must leave free), so some room always remains for sessions, even if sessions and queues have the same user.
 func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
 	count, bytes := m.waitingPools()
 	count = countPool(int(count.Size-count.Reserve), m.counts.WorkMessages+m.counts.WorkDead)
@@ -138,7 +138,7 @@ func (m *Machine) chargeQueue(q *workQueue, sign int) {
 	m.accounts.removeIfUnused(q.account)
 }
 
-// mayCreateQueue checks the account's shares for a new queue and its first member.
+// mayCreateQueue reports whether the account's share and quota allow a new queue and its first member.
 func (m *Machine) mayCreateQueue(a *account, filter string) bool {
 	return m.allows(cmp.Or(m.exceeds(a, PoolQueues, countPool(m.limits.WorkQueues, len(m.work.byName)), 1, 1),
 		m.exceedsSubscriptions(a, SubscriptionCost(filter)+workerCost)))

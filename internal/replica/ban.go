@@ -66,7 +66,7 @@ func NewBanTarget(kind BanKind, value string) (BanTarget, error) {
 	case kind != BanClient && kind != BanUser:
 		return BanTarget{}, fmt.Errorf("%w: neither a client, a user nor an address", ErrBanTarget)
 	case !validClientID([]byte(value)):
-		return BanTarget{}, fmt.Errorf("%w: %q is empty, or no text", ErrBanTarget, value)
+		return BanTarget{}, fmt.Errorf("%w: %q is empty or not valid text", ErrBanTarget, value)
 	}
 	return BanTarget{kind, value}, nil
 }
@@ -101,13 +101,13 @@ func CheckBanReason(reason string) error {
 // BanEntry is an active ban. It is immutable.
 type BanEntry struct {
 	BanTarget
-	Until  int64 // when it expires, on the clock of Result.Time; MaxInt64: never
+	Until  int64 // when the ban expires, in ns on the same clock as Result.Time; MaxInt64 if it never does
 	Reason string
 	Node   int    // the member that submitted it
 	Index  uint64 // index of the transaction that set the ban
 }
 
-// bans holds the active bans. The brokers enforce them, because the state machine knows neither users nor addresses.
+// bans holds the active bans. The broker of each node enforces them, because the state machine does not know the addresses of clients.
 type bans struct {
 	changes  *changes
 	byTarget map[BanTarget]*ban
@@ -118,7 +118,7 @@ type bans struct {
 type ban struct {
 	recordState
 	*BanEntry
-	heapIndex int // in bans.ending, if the ban expires
+	heapIndex int // index in bans.ending; valid only if the ban expires
 }
 
 func (b *ban) ends() bool { return b.Until != math.MaxInt64 }

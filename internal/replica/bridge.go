@@ -15,11 +15,11 @@ const (
 	MaxBridgeConfig  = 16 << 10 // bytes
 	MaxBridgeFilters = 64
 	MaxBridgeFilter  = 1024      // bytes
-	MaxBridgeSources = 4096      // sources whose offsets one bridge stores
+	MaxBridgeSources = 4096      // number of sources, such as Kafka partitions, for which one bridge stores offsets
 	MaxBridgeSource  = 512       // bytes
 	MaxBridgeNote    = 128 << 10 // bytes
 
-	maxLosses = 8 // skipped ranges that one bridge stores
+	maxLosses = 8 // number of skipped ranges that one bridge stores
 )
 
 // BridgeSpec is the configuration of a bridge.
@@ -40,9 +40,9 @@ type Bridge struct {
 	Position uint64 // the first index that the bridge has not finished sending; 0 if Sends is false
 	Lost     uint64 // total number of indexes that the bridge has skipped
 	Losses   []Loss // the most recently skipped ranges, oldest first
-	Note     string // data that an owner leaves for the next one
+	Note     string // data that the owner stores for the next owner
 
-	InStepAt uint64 // the last index at which the local copies of the remote retained messages were current; 0: never
+	InStepAt uint64 // the last index at which the bridge's copies of the remote retained messages were up to date; 0 if they never were
 }
 
 // Loss is a range of indexes that a bridge has skipped.
@@ -96,9 +96,9 @@ type bridge struct {
 	recordState
 	Bridge
 	offsets   map[string]Offset   // the offset of the last imported message, by source
-	inStep    bool                // the remote retained messages are mirrored here; each Advance then updates InStepAt
+	inStep    bool                // the local copies of the remote retained messages are up to date; each Advance then updates InStepAt
 	replaced  map[uint64]replaced // remote retained values that differ from the local ones, by the shortHash of the topic
-	publisher session             // a pseudo session that publishes the imported messages
+	publisher session             // a session without a client, used as the publisher of imported messages
 }
 
 func (s *bridges) add(name string) *bridge {
@@ -121,7 +121,7 @@ func (m *Machine) changedBridge(b *bridge) Outcome {
 	return Applied
 }
 
-// freeBridges ends a member's ownership of bridges, because it has restarted, left or died.
+// freeBridges takes all bridges away from a member that has restarted, has left the cluster or was declared dead.
 func (m *Machine) freeBridges(member int) {
 	for _, b := range m.bridges.byName {
 		if b.OwnedBy(member) {
@@ -163,7 +163,7 @@ func (m *Machine) Bridged(name string) (found bool) {
 	return found || strings.HasPrefix(name, ResendPrefix)
 }
 
-// BridgeOffsets calls f with the last offset that has taken effect for each source of a bridge, in no particular order.
+// BridgeOffsets calls f for each source of a bridge, in no particular order, with the offset of the last message imported from it.
 func (m *Machine) BridgeOffsets(name string, f func(source string, last Offset)) {
 	if b := m.bridges.byName[name]; b != nil {
 		for source, last := range b.offsets {

@@ -14,21 +14,21 @@ type bridgeCommand interface {
 }
 
 // SetBridges replaces all bridges. It is an operator's command. A bridge whose name is still listed keeps its owner, position and offsets.
-// A new bridge begins at the next index.
+// A new bridge starts to send at the next index of the stream.
 type SetBridges struct {
 	Specs []BridgeSpec // sorted by name
 }
 
-// BridgeAction is what a SteerBridge does.
+// BridgeAction is the action that a SteerBridge command applies to a bridge.
 type BridgeAction byte
 
-// Actions on a bridge. The outcome is Stale if their condition is not met.
+// Actions on a bridge. Index is SteerBridge.Index, and the submitter is the node that sent the command. If the condition of an action is
+// not met, the outcome is Stale.
 const (
-	// Claim makes the submitter the owner, if the bridge has none. Index is the first index in the submitter's history; it must not be
-	// above the bridge's position.
+	// Claim makes the submitter the owner, if the bridge has none. Index is the oldest index in the submitter's history. It must not be above
+	// the bridge's position, or the submitter would lack messages that the bridge has to send.
 	Claim BridgeAction = iota
-	// Advance moves the position forward to Index, if the submitter owns the bridge. It also renews the lease: the time for which
-	// the owner may go on working.
+	// Advance moves the bridge's position forward to Index, if the submitter owns the bridge. It also renews the owner's lease.
 	Advance
 	// Yield works like Advance, and then leaves the bridge without an owner.
 	Yield
@@ -42,15 +42,15 @@ const (
 	Discard
 	// Remember is an Advance that also sets Bridge.Note, the data left for the next owner.
 	Remember
-	// InStep is an Advance that also reports that the bridge has copied the remote system's retained messages and receives their changes. It
-	// needs level.Shares.
+	// InStep is an Advance that also reports that the bridge has copied the remote system's retained messages and now receives every change to
+	// them. It needs level.Shares.
 	InStep
-	// OutOfStep is an Advance that also withdraws the report of InStep. A Claim withdraws it too.
+	// OutOfStep is an Advance that also reports that those copies are no longer kept up to date. A Claim implies the same.
 	OutOfStep
 	bridgeActions
 )
 
-// SteerBridge applies an action to one bridge. An Index beyond the command's own index plus one is lowered to that value.
+// SteerBridge applies an action to one bridge. Index is capped at the stream index that follows this command.
 type SteerBridge struct {
 	Name   string
 	Action BridgeAction
@@ -61,7 +61,7 @@ type SteerBridge struct {
 }
 
 // Import publishes a message that a bridge has received from the remote system. The outcome is Stale unless the submitter owns the bridge
-// in that term. It is Repeated if one of the conditions below is not met.
+// in the given Term. The outcome is Repeated if a condition set by Source, IfAbsent or Refresh is not met.
 type Import struct {
 	Name string
 	Term uint64
@@ -70,12 +70,11 @@ type Import struct {
 	Source string
 	Offset Offset
 	// With IfAbsent, the message takes effect only if its topic has no retained message, and the outcome is Full if it cannot be retained. An
-	// ordinary import that cannot be retained is still delivered, since its publisher cannot be told.
+	// ordinary import that cannot be retained is still delivered, since its remote publisher cannot be sent an error.
 	IfAbsent bool
-	// If Refresh is set, the message takes effect only under the condition that it names (see the type Refresh). The outcome is Full if it
-	// cannot be retained.
+	// If Refresh is set, the message takes effect only if that condition is met. The outcome is Full if it cannot be retained.
 	Refresh Refresh
-	Since   uint64 // for Refresh: the index at which the outage began
+	Since   uint64 // with Refresh: the index at which the bridge lost contact with the remote system
 	Message Message
 }
 
@@ -159,7 +158,7 @@ func (b *Bridge) skip(to uint64, cause LossCause) {
 	if n := len(kept) - 1; n >= 0 && kept[n].Cause == cause && kept[n].Last+1 == loss.First {
 		loss.First, kept = kept[n].First, kept[:n]
 	}
-	b.Losses = slices.Concat(kept[max(0, len(kept)+1-maxLosses):], []Loss{loss}) // a copy, since views share the old list
+	b.Losses = slices.Concat(kept[max(0, len(kept)+1-maxLosses):], []Loss{loss}) // a copy: results of Machine.Bridges share the old list
 	b.Lost, b.Position = b.Lost+to-b.Position, to
 }
 

@@ -140,7 +140,7 @@ func (l *loader) bridge() record {
 	b.Note = string(d.Block(MaxBridgeNote))
 	b.Paused, b.Term, b.Owner, b.Position, b.Lost = d.flags(2) != 0, d.Uvarint(), l.node(), d.Uvarint(), d.Uvarint()
 	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "owner of a bridge")
-	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0), "place of a bridge")
+	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0), "position of a bridge")
 	for range d.count(maxLosses) {
 		b.Losses = append(b.Losses, Loss{l.pastIndex(), l.pastIndex(), d.lossCause()})
 	}

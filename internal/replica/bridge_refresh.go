@@ -22,11 +22,11 @@ const MaxBridgeReplaced = 4096
 // Refresh is the condition under which a remote retained message is imported. It is never imported if the local one has the same payload.
 type Refresh byte
 
-// The conditions. With OneWay and TwoWay, a message that was published locally at Import.Since or later is kept.
+// The conditions. With OneWay and TwoWay, a local message that was published during the outage (at Import.Since or later) is kept.
 const (
 	// OneWay imports the message unless it equals the last known remote value.
 	OneWay Refresh = iota + 1
-	// TwoWay is for a topic that the bridge also sends. A local publish then replaces the last known remote value too.
+	// TwoWay applies to a topic that the bridge also sends. It is like OneWay, but a local publish makes the last known remote value obsolete.
 	TwoWay
 	// OwnOnly only replaces or deletes a retained message that the bridge itself imported before Import.Since.
 	OwnOnly
@@ -80,7 +80,7 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	ours, retained := m.retained.topics.Get(theirs.Topic)
 	own := retained && ours.ClientID == b.publisher.client
 	if retained && bytes.Equal(ours.Message.Payload, theirs.Payload) {
-		if !own && c.Refresh == OneWay { // noteReplaced only records values that a bridge has imported
+		if !own && c.Refresh == OneWay { // remember the remote value now: noteReplaced will not, since the bridge did not import this message
 			m.rememberRemote(b, theirs, m.index)
 		}
 		return false
@@ -92,7 +92,7 @@ func (m *Machine) refreshes(b *bridge, c *Import) bool {
 	if own || !retained && !known {
 		return true
 	}
-	published := last.index // if the local message was deleted, only last.index tells when
+	published := last.index // index of the local change; if that was a deletion, only last.index records it
 	if retained {
 		published = ours.Index
 	}

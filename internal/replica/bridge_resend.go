@@ -11,12 +11,12 @@ import (
 // bridge reads the topic.
 const ResendPrefix = topic.ProgramPrefix + "resend/"
 
-// Resend atomically removes the retained message at RefusedTopics(Name) + ID and publishes Message instead. It is an operator's command.
-// The outcome is Repeated if that retained message is gone, and Full or Refused as for a Publish.
+// Resend retries a message that a bridge could not pass on: it atomically removes the retained copy at RefusedTopics(Name) + ID and
+// publishes Message. It is an operator's command. The outcome is Repeated if the copy is gone, and Full or Refused as for a Publish.
 type Resend struct {
 	Name, ID string
-	// An outgoing message has the topic ResendPrefix + Name, and the outcome is Unknown if the bridge does not send. The topic of an incoming
-	// message must not begin with $.
+	// A message for the remote system has the topic ResendPrefix + Name; the outcome is then Unknown if the bridge does not send messages. The
+	// topic of a message from the remote system must not begin with $.
 	Message Message
 }
 

@@ -16,7 +16,7 @@ const (
 	tickEvery   = shortestGap / 2      // leaves another member time to submit the Tick command if the first one fails
 )
 
-// advance sets the state machine's time to that of a transaction.
+// advance sets the state machine's time from a transaction's consensus time.
 func (m *Machine) advance(now int64) {
 	if passed := now - m.Time(); passed > shortestGap && m.level >= level.Queues {
 		m.gaps += passed
@@ -30,8 +30,8 @@ func (m *Machine) Time() int64 { return m.time + m.gaps }
 // Gaps returns the difference, in ns, between consensus time and the times in Result, Retained, Delivery and BanEntry.
 func (m *Machine) Gaps() int64 { return m.gaps }
 
-// nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is false if no timer is set. The result only
-// changes when that time is reached, to avoid unnecessary wakeups.
+// nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is false if no timer is set. The time is a
+// multiple of tickEvery, so it rarely changes, which saves the caller from resetting its timer.
 func (m *Machine) nextTick() (at int64, ok bool) {
 	waits := len(m.sessions.urgentTimers) + len(m.sessions.otherTimers) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
 	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Queues && waits > 0
@@ -42,12 +42,12 @@ type timer struct {
 	in        *schedule // nil: the timer is stopped
 	session   *session
 	at        int64 // ns since 1970
-	ends      bool  // ends the session; otherwise publishes its will
+	ends      bool  // the timer ends the session; if false, it publishes the session's will
 	urgent    bool  // a client may be waiting for the effect
 	heapIndex int   // index in the schedule
 }
 
-// Before orders timers by time, then by age of the session, then a session's will before its end. Nil comes last.
+// Before orders timers by time, then the older session first, then a session's will before its end. A nil timer comes last.
 func (t *timer) Before(other *timer) bool {
 	switch {
 	case t == nil || other == nil:
@@ -64,10 +64,8 @@ func (t *timer) Before(other *timer) bool {
 // Moved implements container.Item.
 func (t *timer) Moved(index int) { t.heapIndex = index }
 
-// schedule holds timers, the earliest first.
 type schedule = container.Heap[*timer]
 
-// start adds the timer to a schedule.
 func (t *timer) start(in *schedule) {
 	t.in = in
 	in.Push(t)
@@ -124,10 +122,10 @@ func (m *Machine) runTimers(res *Result) {
 	}
 }
 
-// Deadline returns the consensus time, in ns, at which a transaction is needed because a timer is due whose effect a client may be waiting
-// for: a will is published, a delivery of a shared subscription moves to another session, or a ban or a queue expires. The result node is
-// the member that had the connection or submitted the ban. From level.Queues on, a transaction may also be needed to keep idle time from
-// counting as a gap (clock.go). Ok is false if there is no such time.
+// Deadline returns the consensus time, in ns, at which the next transaction is needed. Timers only run when a transaction is applied, and
+// clients may be waiting for one: for a will, for a message of a shared subscription to move to another session, or for a ban or queue to
+// expire. The result node is the member that had the connection or submitted the ban. From level.Queues on, a transaction may also be
+// needed so that idle time does not count as a gap (see shortestGap). Ok is false if no transaction is needed.
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.sessions.urgentTimers) > 0 {
 		first := m.sessions.urgentTimers[0]

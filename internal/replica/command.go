@@ -18,8 +18,8 @@ type Conn struct {
 // Command is the content of a transaction: a pointer to one of the command types of this package. In the stream it
 // follows a Header.
 //
-// A command refers to its connection by the number that the submitting node assigned. If that connection was superseded or has ended, the
-// command has no effect (outcome Stale), except for some messages at QoS 0 (see publishOvertaken).
+// A command refers to its connection by the number that the submitting node assigned. If that connection has ended, or a newer one has
+// taken over its client ID, the command has no effect (outcome Stale), except for some messages at QoS 0 (see publishOvertaken).
 type Command interface {
 	// Append appends the command's encoding, which starts with its kind.
 	Append(dst []byte) []byte
@@ -36,32 +36,31 @@ const Never = 1<<32 - 1
 // 0. Any other session is local: it ends with its connection, and its node keeps its ordinary subscriptions. For MQTT 3, a clean session
 // has Clean set and Expiry 0, and any other session has the longest expiry that the broker grants.
 //
-// If a client was accepted before its CONNECT was ordered, it was told that no session was present. Its Connect then
-// has Clean set and Expiry 0.
+// If the broker has sent CONNACK (without a session present) before the CONNECT is ordered, the Connect has Clean set and Expiry 0.
 type Connect struct {
-	Connection uint64   // number of the connection, never used before in the node's incarnation
+	Connection uint64   // number of the connection, not used before in this run of the node
 	ClientID   string   // never empty; the broker assigns one if the client did not
 	User       string   // the name with which the client logged in; only from level.Queues on
 	Bound      bool     // the CONNECT is Refused if another user has a session with the client ID; only from level.Shares on
-	Operator   bool     // an operator uses the CONNECT to end a session, so no share or quota applies; only from level.Shares on
+	Operator   bool     // an operator sends this CONNECT to end a session, so no share or quota applies; only from level.Shares on
 	Clean      bool     // discard an existing session of the client ID [MQTT-3.1.2-4]
 	Expiry     uint32   // session expiry interval in seconds, as granted
 	Will       *Message // nil without a will; its expiry counts from its publication
-	WillDelay  uint32   // seconds from the end of the connection; 0 without a will
+	WillDelay  uint32   // seconds between the end of the connection and the will's publication; 0 without a will
 }
 
-// End reports that a connection has ended. If the connection was superseded before, End is Stale, because the will was
-// already published or discarded.
+// End reports that a connection has ended. If a newer connection has already taken over the client ID, the outcome is Stale, because the
+// will was published or discarded at the takeover.
 //
 // The will is published after its delay or when the session ends, whichever is first.
 type End struct {
 	Connection  uint64
 	PublishWill bool   // false after a DISCONNECT with reason code 0x00 [MQTT-3.14.4-3]
 	HasExpiry   bool   // DISCONNECT had a new session expiry interval
-	Expiry      uint32 // that interval in seconds, as granted; only with HasExpiry. A local session stays local
+	Expiry      uint32 // the new interval in seconds, as granted; valid only with HasExpiry. A local session stays local
 	HasUnsent   bool   // Unsent is valid; only for a persistent session, or with Failed
-	Unsent      uint64 // the lowest delivery number from which on the connection has sent nothing
-	Failed      bool   // the client caused the end, a failed attempt for work queue messages sent to it (see failOldestJobs)
+	Unsent      uint64 // the connection has not sent any delivery with this number or a higher one
+	Failed      bool   // the client caused the end, which counts as a failed attempt for its work queue messages (see failOldestJobs)
 }
 
 // Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
@@ -82,15 +81,15 @@ type Release struct {
 	PacketID   uint16
 }
 
-// Subscribe creates or replaces subscriptions. For a local session all of them must be shared, because its node keeps
-// the others. The Subscribed effect has a reason code for each, and is followed by a Send for each retained message
-// that the client receives, and by Paused if they are too many for one transaction.
+// Subscribe creates or replaces subscriptions. For a local session all of them must be shared, because the client's node keeps ordinary
+// subscriptions itself. The effects are Subscribed, with a reason code for each subscription, then a Send for each retained message that
+// the client receives, and then Paused if there are too many retained messages for one transaction.
 type Subscribe struct {
 	Connection    uint64
 	ID            uint32         // subscription identifier of all the subscriptions; 0: none
 	Subscriptions []Subscription // at least one
 	Queues        *QueueTerms    // if set, filters that begin with $queue/ join work queues; must be nil if From is set
-	From          *Start         // if set, new subscriptions read the history from here and get no retained messages
+	From          *Start         // if set, new subscriptions read the history from this position and get no retained messages
 }
 
 // Subscription is a topic filter with its options. The filter of a shared subscription is $share/group/filter.
@@ -109,8 +108,8 @@ type Unsubscribe struct {
 	Filters    []string // at least one
 }
 
-// Ack reports the progress of numbered Deliveries, which are those of persistent sessions and of shared subscriptions.
-// The lists are in ascending order. Numbers that are not in flight are ignored.
+// Ack reports a client's acknowledgements by Delivery.Number. It covers deliveries to persistent sessions and from shared subscriptions and
+// work queues. The lists are in ascending order. Numbers that are not in flight are ignored.
 type Ack struct {
 	Connection uint64
 	// Received lists deliveries at QoS 2 for which PUBREC was received. PUBREL is sent when the Ack is applied.
@@ -119,8 +118,7 @@ type Ack struct {
 	// Done lists finished deliveries: acknowledged by PUBACK or PUBCOMP, refused by the client with a reason code
 	// of 0x80 or above, or not sent because they expired or are too large for the client.
 	Done []uint64
-	// Refused lists the deliveries in Done that the client refused or that could not be sent. Those from work queues return to their
-	// queues.
+	// Refused lists the deliveries in Done that the client refused or that could not be sent. Work queues take such messages back.
 	Refused []uint64
 }
 
@@ -128,7 +126,7 @@ type Ack struct {
 // of the target.
 type Ban struct {
 	Target  BanTarget
-	Seconds uint32 // duration from its consensus time; 0: permanent
+	Seconds uint32 // duration of the ban, counted from the command's consensus time; 0: permanent
 	Reason  string // note for operators, see CheckBanReason
 }
 
@@ -137,9 +135,8 @@ type Unban struct {
 	Target BanTarget
 }
 
-// Suspect reports that the submitter considers another member down, or with Withdraw that it no longer does. A
-// suspicion ends with the next transaction or restart of the suspected member, and when the submitter itself restarts
-// or is declared dead.
+// Suspect reports that the submitter considers another member down, or with Withdraw that it no longer does. A suspicion ends with the next
+// transaction or restart of the suspected member, and when the submitter itself restarts or is declared dead.
 //
 // If a supermajority of other members suspects a member, it is declared dead, and its connections end as if it had
 // restarted. Its later transactions are valid, except those of the ended connections.

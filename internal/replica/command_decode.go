@@ -39,8 +39,8 @@ func newDecoder(b []byte, level uint64, topics *interner) decoder {
 	return decoder{Decoder: codec.NewDecoder(b, ErrMalformed), level: level, topics: topics}
 }
 
-// require fails if the state machine is below the given level, because releases of FoxMQ that support only lower levels do not know the
-// command.
+// require fails if the state machine is below the given level. Older releases of FoxMQ reject such a command as unknown, and all nodes must
+// reach the same result.
 func (d *decoder) require(level uint64) {
 	if d.level < level {
 		d.Fail("unknown kind")
@@ -69,7 +69,7 @@ func (d *decoder) command() Command {
 	return cmd
 }
 
-// fields reads the fields after the kind.
+// fields reads the fields of a command, which follow its kind byte.
 func (d *decoder) fields(kind byte) Command {
 	switch kind {
 	case kindPublish:
@@ -356,7 +356,7 @@ func (d *decoder) flags(end byte) byte {
 func (d *decoder) uint32() uint32 { return uint32(d.AtMost(math.MaxUint32)) }
 func (d *decoder) uint16() uint16 { return uint16(d.AtMost(math.MaxUint16)) }
 
-// count reads the length of a list.
+// count reads the length of a list, which must not exceed limit.
 func (d *decoder) count(limit uint64) int { return int(d.AtMost(limit)) }
 
 // packetID reads a packet identifier, which must not be 0.
@@ -368,7 +368,7 @@ func (d *decoder) packetID() uint16 {
 	return id
 }
 
-// user reads what appendUser wrote.
+// user reads the user name that appendUser wrote. The argument present comes from a flag that says whether there is a name.
 func (d *decoder) user(present bool) string {
 	if !present {
 		return ""

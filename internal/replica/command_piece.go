@@ -9,14 +9,14 @@ import (
 // PieceSize is the length in bytes of every Piece but the last one of its command.
 const PieceSize = 128 << 10
 
-// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come between two pieces, so that they need not
-// wait for the whole message. The Publish takes effect at the index of its last piece, whose outcome is that of the Publish.
+// Piece is a part of an encoded Publish that is longer than PieceSize. Other transactions may come between two pieces, so that they need
+// not wait for the whole message. The Publish takes effect with its last piece, which gets the outcome of the Publish.
 //
 // The state machine collects one command of each member at a time. It discards the collected pieces when a first piece arrives, or when the
 // member restarts, leaves or is declared dead. A piece that does not continue the collected ones has no effect (outcome Stale).
 type Piece struct {
-	Total  int    // length of the command
-	Number int    // from 0
+	Total  int    // length of the whole encoded Publish in bytes
+	Number int    // number of the piece, from 0
 	Data   []byte // in a decoded Piece, this points into the input
 }
 
@@ -36,7 +36,7 @@ func (p *Piece) Append(dst []byte) []byte { return append(p.AppendHead(dst), p.D
 // MaxPieceHead is how many bytes AppendHead appends at most.
 const MaxPieceHead = 8
 
-// AppendHead appends the encoding up to Data.
+// AppendHead appends the part of the piece's encoding that comes before Data.
 func (p *Piece) AppendHead(dst []byte) []byte {
 	return appendNumbers(append(dst, kindPiece), uint64(p.Total), uint64(p.Number))
 }
@@ -78,7 +78,7 @@ func (m *Machine) piece(p *Piece, res *Result) Outcome {
 	return m.execute(publish, res)
 }
 
-// collect stores a piece. It returns nil if the piece is neither a first one nor the next one.
+// collect stores a piece. It returns nil if the piece neither starts a command nor follows the last collected piece.
 func (m *Machine) collect(n *node, p *Piece) *storedPiece {
 	c := &n.partial
 	if p.Number == 0 {
@@ -97,14 +97,14 @@ func (m *Machine) collect(n *node, p *Piece) *storedPiece {
 
 func (m *Machine) dropPieces(n *node) {
 	for _, s := range n.partial.pieces {
-		s.Data = nil // frees the command now; the record itself stays in memory until the next Flush
+		s.Data = nil // frees the command's memory now; s itself stays in memory until the next Flush
 		m.changes.drop(s)
 	}
 	n.partial = partial{}
 }
 
-// storedPiece is the record that stores a piece in the state. Each piece has its own record, so that it is added to the hash of the state
-// at most once.
+// storedPiece is the record that stores a piece in the state. Each piece has its own record, so that earlier pieces need not be hashed
+// again when the next one arrives.
 type storedPiece struct {
 	recordState
 	member int

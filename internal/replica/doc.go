@@ -24,11 +24,11 @@
 //	records*            the state as keys and values: [Machine.Flush], [Machine.Hash] and [Load]
 //	view                read-only views for operators
 //
-// A session is local or persistent. For a local session, the state machine tracks the connection, the will and the shared
-// subscriptions. Its node keeps the other subscriptions and matches messages to them itself, so a message produces a single
-// Deliver effect for all local sessions. Every other recipient gets a Send effect of its own.
+// A session is local (it ends with its connection) or persistent. For a local session, the state machine tracks the connection, the will
+// and the shared subscriptions. The client's node keeps the other subscriptions and matches messages to them itself, so a message produces
+// a single Deliver effect for all local sessions. Every other recipient gets a Send effect of its own.
 //
-// Transactions may come from a Byzantine member. Those that cannot be decoded or exceed a limit have no effect on any node. An
+// Transactions may come from a Byzantine member. A transaction that cannot be decoded or exceeds a limit has no effect on any node. An
 // Effect never contains anything that a correct node could not have sent.
 //
 // # Concurrency

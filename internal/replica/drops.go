@@ -3,8 +3,8 @@ package replica
 import "github.com/foxmq/foxmq/internal/replica/loss"
 
 // The state machine reports in Result.Drops the acknowledged messages that it drops. The reports are not part of the state or of any
-// digest, so they are made at every level. A refused message is not lost, since its publisher is told. Refusals are reported only if a
-// share or quota caused them (see allows).
+// digest, so they are made at every machine level. A refused message does not count as dropped, since its publisher gets an error. Refusals
+// are reported only if a share or quota caused them (see Machine.allows).
 
 // lose adds count dropped messages to the report of the current transaction.
 func (m *Machine) lose(reason loss.Reason, owner loss.Owner, count uint64) {
@@ -43,7 +43,7 @@ func (m *Machine) loseOverflow(s *session, b *body, own int) {
 	m.lose(reason, s.owner(), 1)
 }
 
-// shortage returns which limit refuses a delivery although the session's own queue has room: a share, a quota or the cluster's limit.
+// shortage returns why a delivery is refused although the session's own queue has room: a share, a quota or the cluster's limit.
 func (m *Machine) shortage(s *session, b *body, own int) loss.Reason {
 	if e := m.exceedsDelivery(s, b, own); e.found() && m.roomInAll(b, own, m.overhead()) {
 		return e.reason
@@ -76,7 +76,7 @@ func (m *Machine) loseQueue(s *session) {
 		reason = loss.SessionExpired
 	}
 	for _, p := range s.queue.from(0) {
-		if p.qos == 1 && m.groups.byName[p.group()] != nil { // the other members could not take it
+		if p.qos == 1 && m.groups.byName[p.group()] != nil { // no other member of the shared subscription could take the message
 			m.loseDelivery(loss.GroupFull, s, p)
 		} else {
 			m.loseDelivery(reason, s, p)
@@ -85,7 +85,7 @@ func (m *Machine) loseQueue(s *session) {
 }
 
 // loseBacklog reports that a bridge skips the stream indexes from its position up to, but not including, the argument to. It counts
-// indexes, since the state machine does not know how many messages they have.
+// indexes, since the state machine does not know how many messages were published at them.
 func (m *Machine) loseBacklog(b *bridge, to uint64, cause LossCause) {
 	reasons := [lossCauses]loss.Reason{ByOperator: loss.BridgeSkipped, AtLimit: loss.BridgeFull, Gone: loss.BridgeGap}
 	if b.Sends && to > b.Position {

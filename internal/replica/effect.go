@@ -33,7 +33,7 @@ const (
 	Subscribed
 	// Unsubscribed: Codes has a reason code for each filter of Conn's Unsubscribe.
 	Unsubscribed
-	// Banned: Ban is active from now on. Its targets' connections are closed with 0x98, and new ones refused.
+	// Banned: Ban is active from now on. Connections that it matches are closed with 0x98, and new ones are refused.
 	Banned
 	// Unbanned: Ban has expired or was lifted.
 	Unbanned
@@ -44,28 +44,28 @@ const (
 	// Paused: more retained messages remain to be sent for the Subscribe or Replay. Conn's node holds back later messages until it has
 	// fetched the remaining retained messages with Replay commands.
 	Paused
-	// Continued: the Sends that follow answer a Replay. The node sends them before the messages that it has held back since Paused.
+	// Continued: the Send effects that follow answer a Replay. The node sends them before the messages that it has held back since Paused.
 	Continued
-	// Direct: Conn has published Message to one client (publish.go). A Send follows if that client is connected.
+	// Direct: Conn has published Message to a single client, on a $to/ topic. A Send follows if that client is connected.
 	Direct
 	// Undeliverable: Conn has published Message to a client that does not exist. The publisher gets reason code 0x10.
 	Undeliverable
-	// Assign: send Delivery, a message from a work queue, on Conn. The delivery has a Number even at QoS 0, where it is finished as soon as
-	// it is sent. Assign effects come after all other effects.
+	// Assign: send Delivery, a message from a work queue, on Conn. The delivery has a Number even at QoS 0, where it counts as acknowledged as
+	// soon as it is sent. Assign effects come after all other effects.
 	Assign
 )
 
-// Effect is one consequence of a transaction. Effects are the same on every node, and in this order: first those of
-// timers that have expired by the transaction's consensus time, then those of a restart of the submitting node, and
-// last those of the command itself. The first two can occur with any outcome.
+// Effect is one consequence of a transaction. Every node computes the same effects in the same order: first the effects of timers that have
+// expired by the transaction's consensus time, then those of a restart of the submitting node, and last those of the command itself.
+// Effects of timers and restarts can occur whatever the transaction's outcome is.
 //
-// When a connection ends, its Superseded, Ended or Dismissed effect precedes the delivery of its will. A Deliver is
-// followed by the Sends of the same message.
+// When a connection ends, its Superseded, Ended or Dismissed effect precedes the delivery of its will. A Deliver is followed by the Sends
+// of the same message.
 type Effect struct {
 	Kind     Kind
 	Number   uint32            // if Message is set, the number of Deliver effects before this one in the Result
-	Conn     Conn              // the connection concerned; for Deliver the publisher's, which may have ended
-	ClientID string            // client ID of Conn; for Deliver it is needed for No Local
+	Conn     Conn              // the connection concerned; for Deliver, the publisher's connection, which may have ended
+	ClientID string            // client ID of Conn; Deliver needs it for the subscription option No Local
 	User     string            // Connect.User of Conn, for Deliver and for the start and end of a connection
 	Message  *Message          // for Deliver, Direct and Undeliverable; in a Deliver it may use borrowed memory (see Machine.Lend)
 	Delivery *Delivery         // for Send and Assign
@@ -86,7 +86,7 @@ type Delivery struct {
 	QoS      byte     // QoS to send it with
 	Retain   bool     // RETAIN flag to send it with
 	Order    bool     // the client asked to get each message's position in the stream
-	Queue    string   // the work queue that it comes from, with topic.DeadSuffix for a dead letter; else ""
+	Queue    string   // name of the message's work queue, with topic.DeadSuffix for a dead letter; empty if there is none
 	Position Position
 }
 
@@ -96,7 +96,7 @@ type Session struct {
 	Present   bool   // session present flag: the session existed before
 	Reads     bool   // the session has subscriptions that read the history
 	Next      uint64 // number of the session's next delivery
-	// Offered is the lowest delivery number that was never given to a connection.
+	// Offered is the lowest delivery number that no earlier connection can have sent.
 	Offered uint64
 	// Unfinished lists the numbered deliveries that are not finished, oldest first. Those below Offered may have
 	// been sent, so they are sent again with DUP [MQTT-4.4.0-1].
@@ -125,18 +125,16 @@ const (
 	Stale
 	// Full: the transaction would exceed one of Limits, or a share or quota. The client may be answered with 0x97.
 	Full
-	// Invalid: the transaction has the expected number, but cannot be decoded or is inconsistent. A correct node
-	// submits none. If it is the first of a higher incarnation, the connections of the earlier one have ended
-	// nevertheless.
+	// Invalid: the transaction has the expected Header.Number, but cannot be decoded or is inconsistent. A correct node never submits such a
+	// transaction. If it is a node's first transaction after a restart, the node's earlier connections end nevertheless.
 	Invalid
-	// Ignored: the transaction's number is not the node's next. The expected number does not change, so the node
-	// can submit the transaction again.
+	// Ignored: Header.Number is not the next number expected from the node. The expected number does not change, so the node can submit the
+	// transaction again.
 	Ignored
-	// Repeated: the packet identifier of a Publish still waits for its Release. The Publish is acknowledged like an
-	// applied one.
+	// Repeated: the command is a duplicate, such as a QoS 2 Publish whose packet identifier still waits for its Release (PUBREL). Such a
+	// Publish is acknowledged as if it had been applied.
 	Repeated
-	// Unknown: the target of a Release, Unban, Disconnect, Put or Suspect does not exist. PUBREL is answered with
-	// PUBCOMP and 0x92.
+	// Unknown: the target of a Release, Unban, Disconnect, Put or Suspect does not exist. PUBREL is answered with PUBCOMP and 0x92.
 	Unknown
 	// Refused: a full work queue with the policy RefuseNew matches a Publish (work_refuse.go), or the client ID of a Connect is bound to
 	// another user.

@@ -30,7 +30,7 @@ func (r *Result) AppendDigest(dst []byte) []byte {
 // digest collects fields. Fields are self-delimiting and lists have a length prefix, so that the digest is unambiguous.
 type digest struct {
 	buffer  []byte
-	covered uint64   // messages published at this index are already hashed into its leaf; 0: none
+	covered uint64   // the index whose messages are already hashed into a leaf of the Merkle tree; 0: none
 	last    *Message // the last message, cached because most effects of a transaction have the same message
 	sum     uint32   // checksum of last
 }

@@ -14,7 +14,7 @@ func (s Start) append(dst []byte) []byte {
 
 func (d *decoder) start() Start {
 	if d.level < level.Queues {
-		d.Fail("history below its level")
+		d.Fail("history is not supported at this machine level")
 	}
 	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}
 }
@@ -112,7 +112,7 @@ func (l *loader) bookmark() record {
 	if b.session.bookmark = b; parks > 0 {
 		m.startParking(b, parks)
 		for _, p := range d.past(Start{Index: m.index + 1}, maxParked/levelOverhead) {
-			l.check(m.parking.add(b, p), "too much is parked")
+			l.check(m.parking.add(b, p), "too many bytes of buffered messages")
 		}
 	}
 	return b

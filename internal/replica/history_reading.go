@@ -37,7 +37,7 @@ func (p *Past) Start() Start { return Start{Index: p.Index, Number: p.Number} }
 type Behind struct {
 	Subscription
 	ID   uint32 // subscription identifier
-	From Start  // the first message that it has not received
+	From Start  // the position of the first message that the subscription has not received
 }
 
 // Reading holds the subscriptions of a session that read the history. They share one reader, so that their messages stay in order. A
@@ -49,8 +49,8 @@ func (r Reading) Find(filter string) int {
 	return slices.IndexFunc(r, func(b Behind) bool { return b.Filter == filter })
 }
 
-// With returns a copy with one more subscription. If the filter is already there, it gets the new options and keeps its position in the
-// history.
+// With returns a copy with one more subscription. If a subscription with that filter exists, it gets the new options and keeps its position
+// in the history.
 func (r Reading) With(b Behind) Reading {
 	if i := r.Find(b.Filter); i >= 0 {
 		b.From = r[i].From
@@ -58,7 +58,7 @@ func (r Reading) With(b Behind) Reading {
 	return append(r.Without(b.Filter), b)
 }
 
-// Without returns the Reading without a filter.
+// Without returns a copy without the subscription that has the given filter.
 func (r Reading) Without(filter string) Reading {
 	return slices.DeleteFunc(slices.Clone(r), func(b Behind) bool { return b.Filter == filter })
 }
@@ -74,7 +74,7 @@ func (r Reading) Moved(to Start) Reading {
 	return r
 }
 
-// Begun reports whether no subscription starts in the future: later than the next transaction, or after the current consensus time.
+// Begun reports whether every subscription's start has been reached: none lies after the next transaction or the current consensus time.
 func (r Reading) Begun(m *Machine) bool {
 	return !slices.ContainsFunc(r, func(b Behind) bool { return b.From.after(Start{Index: m.index + 1}) || b.From.Time > m.Time() })
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// The state machine cannot read the history. For a persistent session it only keeps a position, the bookmark. When the client has received
-// the previous messages, its node submits the next ones in a Recall. They are queued like new messages, so QoS and takeover work as usual.
+// The state machine cannot read the history. For a persistent session it only keeps a position, the bookmark. The client's node reads the
+// messages and submits them in Recall commands, one batch at a time. They are queued like new messages, so QoS and takeover work as usual.
 //
 // The stream grows while a Recall is being ordered, so Recalls alone never catch up. Near the end of the stream the state machine therefore
 // buffers ("parks") new messages, and sends them when the Recalls have reached the first parked message. From then on the subscriptions get
@@ -30,9 +30,9 @@ const (
 // subscriptions have changed since Version. If the queue fills up, the bookmark stops at the first message that does not fit.
 type Recall struct {
 	Connection uint64
-	Version    uint64 // see Machine.Reading
+	Version    uint64 // version of the session's subscriptions, as returned by Machine.Reading
 	To         Start  // Messages contains every message for the client before this position
-	Near       bool   // To is near the end of the stream, so parking may begin
+	Near       bool   // To is near the end of the stream, so the state machine may begin to park new messages
 	Messages   []Past
 }
 
@@ -42,7 +42,7 @@ func (r *Recall) connection() uint64 { return r.Connection }
 type bookmark struct {
 	recordState
 	session *session
-	reading Reading  // subscriptions that read the history; new messages do not match them in sessions.filters
+	reading Reading  // subscriptions that read the history; they are not in sessions.filters, so they get no new messages directly
 	live    []string // filters of the subscriptions that have caught up
 	version uint64   // index of the last change of the subscriptions
 	parks   uint64   // the index from which messages are parked; 0 if parking is off
@@ -118,7 +118,7 @@ func (m *Machine) fallBehind(s *session, p *pending) (later bool) {
 	return later
 }
 
-// setReading replaces the subscriptions of a session that read the history. A bookmark without any subscription is removed.
+// setReading replaces the list of the session's subscriptions that read the history. A bookmark without any subscription is removed.
 func (m *Machine) setReading(s *session, r Reading) {
 	m.stopParking(s.bookmark)
 	if len(r) == 0 && len(s.bookmark.live) == 0 {

@@ -29,7 +29,7 @@ type KeyValue struct {
 type Put struct {
 	Key   string
 	Value []byte
-	// If is the condition: the index of the entry's last change, 0 if there must be no entry, or Always.
+	// If is the condition. It is the index at which the entry must have last changed, 0 if the entry must not exist, or Always.
 	If uint64
 }
 
@@ -60,7 +60,7 @@ func (d *decoder) entryKey() string {
 	return key
 }
 
-// entryValue reads the rest of the input.
+// entryValue reads the rest of the input as an entry's value.
 func (d *decoder) entryValue() []byte {
 	if len(d.Rest) > MaxEntryValue {
 		d.Fail("value too long")

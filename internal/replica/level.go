@@ -11,7 +11,7 @@ import (
 // members have signed a promise that they support the level. The first release does not know the command, and treats every Rise as Invalid.
 type Rise struct {
 	Level    uint64
-	Promises []event.LevelPromise // by ascending creator
+	Promises []event.LevelPromise // sorted by the member that signed the promise
 }
 
 func (*Rise) connection() uint64 { return 0 }
@@ -30,7 +30,7 @@ func (d *decoder) rise() *Rise {
 	for d.Err == nil && len(d.Rest) > 0 {
 		promise, rest, err := event.DecodeLevelPromise(d.Rest)
 		if err != nil || len(r.Promises) == event.MaxMembers {
-			d.Fail("word")
+			d.Fail("level promise")
 			break
 		}
 		r.Promises, d.Rest = append(r.Promises, promise), rest

@@ -7,7 +7,7 @@ import (
 )
 
 // Limits bounds the state machine's state. All nodes must have the same limits, or their states would differ, so they cannot be configured
-// per node. A command that would exceed a limit is refused with Full, with reason code 0x97 for a subscription, or with Overflow.
+// per node. Exceeding a limit causes the outcome Full, reason code 0x97 for a subscription, or an Overflow effect for a delivery.
 type Limits struct {
 	Connections   int // live connections of one node
 	Retained      int // number of retained messages
@@ -19,9 +19,9 @@ type Limits struct {
 	SubscriptionBytes    int // total size of all subscriptions, see SubscriptionCost
 
 	// Queue and QueueBytes bound the unfinished deliveries of one session. The size of a delivery includes the message, messageOverhead, 4
-	// bytes for each subscription identifier, and the name of the shared subscription. Retained messages that are sent to new subscriptions
-	// do not count. But if a session has Queue unfinished retained messages, or one Subscribe has sent that many, further subscriptions
-	// that request retained messages are refused.
+	// bytes for each subscription identifier, and the name of the shared subscription. Retained messages that are sent to new subscriptions do
+	// not count. But once the number of such messages reaches Queue, in the session's queue or in one Subscribe, further subscriptions that
+	// request retained messages are refused.
 	Queue      int
 	QueueBytes int
 	// Queued and QueuedBytes bound the unfinished deliveries of all sessions. A message counts only once here, however many sessions wait
@@ -29,9 +29,9 @@ type Limits struct {
 	Queued      int
 	QueuedBytes int
 
-	Replay int // retained messages that one transaction sends, from level.Queues on
+	Replay int // maximum number of retained messages that one transaction sends to new subscriptions, from level.Queues on
 
-	WorkQueues int // number of work queues; their jobs count towards Queued and QueuedBytes
+	WorkQueues int // number of work queues; their messages count towards Queued and QueuedBytes
 
 	Bans int
 
@@ -85,8 +85,7 @@ func sessionCost(client string, will *Message) int {
 	return cost
 }
 
-// Counts has the current size of the state, and counters of what was refused or discarded on this node since the
-// machine was created.
+// Counts has the current size of the state. Its counters of events, such as refusals, start when this node creates the state machine.
 type Counts struct {
 	Connections   int `json:"connections"`
 	Retained      int `json:"retained"`
@@ -94,7 +93,7 @@ type Counts struct {
 	Sessions      int `json:"sessions"`      // persistent sessions
 	SessionBytes  int `json:"session_bytes"` // size of wills, long client IDs and long user names
 	Subscriptions int `json:"subscriptions"` // subscriptions of persistent sessions, and shared subscriptions
-	Groups        int `json:"groups"`        // shared subscriptions, each counting once
+	Groups        int `json:"groups"`        // shared subscriptions, however many members each has
 	Queued        int `json:"queued"`        // unfinished deliveries at QoS 1 and 2
 	QueuedBytes   int `json:"queued_bytes"`  // size of those deliveries and their messages
 	Bans          int `json:"bans"`          // active bans
@@ -165,5 +164,5 @@ func oneIf(b bool) int {
 	return 0
 }
 
-// userCost returns what a user name counts against Limits.SessionBytes.
+// userCost returns the bytes of a user name that count towards Limits.SessionBytes.
 func userCost(user string) int { return max(0, len(user)-freeClientID) }

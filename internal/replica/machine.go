@@ -32,7 +32,7 @@ type Machine struct {
 	messages uint32 // number of messages delivered so far at this index
 	matching matching
 	topics   interner
-	loans    []Publish // see Lend
+	loans    []Publish // memory into which the next publishes are decoded; see Lend
 	drops    []loss.Drop
 }
 
@@ -42,11 +42,11 @@ type meta struct {
 	index  uint64 // index of the last transaction
 	time   int64  // consensus time of the last transaction, minus long pauses ("gaps", clock.go)
 	gaps   int64  // total length of the gaps, in ns
-	bodies uint64 // number of queued messages (type body) created so far
+	bodies uint64 // number of queued messages created so far, which is also the last ID given to one
 	level  uint64 // machine level, see package level
 
 	switches uint64           // how often the members have changed
-	width    int              // len(memberSet.nodes)
+	width    int              // the highest member number ever used, plus 1
 	poll     *membership.Poll // the vote on the next list of members
 }
 
@@ -117,9 +117,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	}
 }
 
-// acceptNext reports whether the transaction is its node's next one, and counts it if so. The first transaction of a higher incarnation
-// shows that the node has restarted, so its earlier connections have ended. Any transaction cancels other members' reports that its node is
-// down.
+// acceptNext reports whether the transaction is the next one expected from its node, and counts it if so. The first transaction of a higher
+// incarnation (run of the node) shows that the node has restarted, so its earlier connections have ended. An accepted transaction cancels
+// other members' reports that its node is down.
 func (m *Machine) acceptNext(res *Result) bool {
 	n := m.members.nodes[res.Node]
 	switch {

@@ -17,14 +17,14 @@ type memberSet struct {
 	signed func(*event.LevelPromise) bool // see Trust
 }
 
-// node is the state of one member: its counters and the live connections of its latest incarnation.
+// node is the state of one member: its counters and the live connections of its latest incarnation (run of its process).
 type node struct {
 	recordState
 	member      int
 	incarnation uint64 // 0 before its first transaction
 	next        uint64 // the number that its next transaction must have
 	connections map[uint64]*session
-	overtaken   map[uint64]*session // superseded connections that may still publish, by connection number; see overtake
+	overtaken   map[uint64]*session // connections that were taken over but may still publish, by connection number; see Machine.overtake
 	suspectedBy []int               // members that consider this one down, ascending
 	partial     partial             // the command that this member is sending in pieces
 	deaths      uint64              // how often it was declared dead; not part of the replicated state
@@ -34,12 +34,12 @@ func newNode(member int) *node {
 	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}}
 }
 
-// Approve says that the submitter's operator approves a next list of members (package membership). It replaces the submitter's earlier
-// approval. The outcome is Stale if the approval has expired, if the list cannot follow the present one, or if a list has already been
-// decided.
+// Approve reports that the operator of the submitting node approves a new list of members (package membership). It replaces that node's
+// earlier approval. The outcome is Stale if the approval has expired, if the list is not a valid successor of the present one, or if the
+// next list has already been decided.
 type Approve struct {
 	List  *membership.List // nil withdraws the approval
-	Until int64            // consensus time in ns
+	Until int64            // when the approval expires, as consensus time in ns
 }
 
 // Confirm carries a joining member's signed statement that it has caught up. The outcome is Stale if the statement is invalid or out of
@@ -82,15 +82,15 @@ func (d *decoder) confirm() *Confirm {
 	d.require(level.Queues)
 	promise, rest, err := event.DecodeLevelPromise(d.Rest)
 	if d.Rest = nil; err != nil || len(rest) != len(event.Domain{}) {
-		d.Fail("word")
+		d.Fail("level promise")
 		return nil
 	}
 	return &Confirm{List: event.Domain(rest), Promise: promise}
 }
 
 // SetMembers tells the state machine which members order the following transactions: the present list, or the next list once it is decided.
-// The state changes only with the next transaction, so the old members' hashgraph ends with the same state with which the new members'
-// hashgraph begins. Until SetMembers is called, the state machine knows no keys, and members cannot change.
+// The state changes only with the next transaction, so the old members finish with the same state with which the new members begin. Until
+// SetMembers is called, the state machine does not know the members' keys, and members cannot change.
 func (m *Machine) SetMembers(l *membership.List) { m.members.list = l }
 
 // Poll returns the vote on the next list of members. It returns the same pointer until the vote changes.
@@ -111,7 +111,7 @@ func (m *Machine) switchList(res *Result) {
 	for _, member := range m.poll.Leaving {
 		m.releaseMember(m.members.nodes[member], res)
 		m.changes.drop(m.members.nodes[member])
-		m.members.nodes[member] = newNode(member) // reset it: a faulty member may have set the highest incarnation
+		m.members.nodes[member] = newNode(member) // reset it, since a faulty member may have used up all incarnation numbers
 	}
 	for i := range m.members.nodes {
 		m.members.nodes[i].suspectedBy = nil
@@ -143,7 +143,7 @@ func (s *memberSet) get(number int) *node {
 	return s.nodes[number]
 }
 
-// updatePoll stores the poll that Approve or Confirm has returned. Nil means that the command was not accepted.
+// updatePoll stores the state of the vote after an Approve or Confirm command. If next is nil, the command was not accepted.
 func (m *Machine) updatePoll(next *membership.Poll) Outcome {
 	if next == nil {
 		return Stale
@@ -152,7 +152,8 @@ func (m *Machine) updatePoll(next *membership.Poll) Outcome {
 	return Applied
 }
 
-// appendMembers appends the part of the meta record that describes changes of members. It appends nothing until a list is approved.
+// appendMembers appends the number of member changes and the current vote to the stored meta record. It appends nothing if there is
+// neither.
 func (m *meta) appendMembers(dst []byte) []byte {
 	if m.switches == 0 && m.poll.Empty() {
 		return dst
@@ -179,7 +180,7 @@ func (l *loader) members() {
 // restarted, and all references to former members are removed. The result depends only on the state. Flush must be called next.
 func (m *Machine) Resettle(members int) {
 	var res Result
-	m.messages = 0 // this counter is not part of the state, so it must not affect the result
+	m.messages = 0 // this counter is not replicated, so reset it to get the same result on every node
 	for i := range m.members.nodes {
 		m.releaseMember(m.members.nodes[i], &res)
 	}
@@ -188,7 +189,7 @@ func (m *Machine) Resettle(members int) {
 	}
 	m.resetMembers(members)
 	for _, s := range m.sessions.byClient {
-		s.conn = Conn{Number: 1} // incarnation 0 is never used by a node
+		s.conn = Conn{Number: 1} // a placeholder: it has incarnation 0, which no node ever uses
 		m.changes.touch(s)
 	}
 	for _, b := range m.bans.byTarget {

@@ -28,7 +28,7 @@ func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
 	return Applied
 }
 
-// withdrawSuspicion withdraws a member's suspicion.
+// withdrawSuspicion removes the given member from the members that consider n down.
 func (n *node) withdrawSuspicion(by int) Outcome {
 	index, found := slices.BinarySearch(n.suspectedBy, by)
 	if !found {
@@ -38,7 +38,7 @@ func (n *node) withdrawSuspicion(by int) Outcome {
 	return Applied
 }
 
-// releaseMember ends a member's connections, frees its bridges and withdraws its suspicions, after it has restarted, left or died.
+// releaseMember ends the connections, bridge ownerships and suspicions of a member that has restarted, left or been declared dead.
 func (m *Machine) releaseMember(n *node, res *Result) {
 	n.suspectedBy = n.suspectedBy[:0]
 	for i := range m.members.nodes {

@@ -36,10 +36,10 @@ func (m *Message) size() int {
 	return len(m.Topic) + len(m.Payload) + len(m.Properties) + messageOverhead
 }
 
-// Most nodes have no subscriber for most messages. Lending avoids copying such messages out of the events that carry them.
+// Most nodes have no subscriber for most messages. To save a copy, a message may be "lent": it then points into the event that carried it.
 
 // Lend gives the state machine memory into which it decodes the next publishes. The messages of their Deliver effects may then be lent:
-// they are valid only until the caller reuses that memory or the transaction's bytes. Call Keep to use one for longer.
+// they are valid only until the caller reuses that memory or the transaction's bytes. Call Keep to use such a message for longer.
 func (m *Machine) Lend(space []Publish) { m.loans = space }
 
 // Keep returns the message, or a copy if it is lent.
@@ -105,7 +105,7 @@ func (t *interner) keep(s string) {
 
 // internSlot hashes eight bytes at a time. Colliding topics only make the cache less effective.
 func internSlot(b []byte) uint64 {
-	const odd = 0x9e3779b97f4a7c15 // 2⁶⁴ divided by the golden ratio: the highest bits of a product depend on all bits
+	const odd = 0x9e3779b97f4a7c15 // 2⁶⁴ divided by the golden ratio; multiplying by it mixes all bits into the highest ones
 	var h, rest uint64
 	for ; len(b) >= 8; b = b[8:] {
 		h = bits.RotateLeft64((h^binary.LittleEndian.Uint64(b))*odd, 32)

@@ -6,7 +6,7 @@ import "github.com/foxmq/foxmq/internal/cluster/level"
 // queued before the state machine reached level.Queues.
 type Position struct {
 	Index  uint64
-	Gaps   int64  // total length of the cluster's long pauses up to that index (Result.Gaps)
+	Gaps   int64  // total length of the cluster's long outages up to that index, in ns (Result.Gaps)
 	Number uint32 // the message's number among the messages of that index
 }
 
@@ -26,8 +26,8 @@ func (m *Machine) positionOf(r *Retained) Position {
 	return Position{r.Index, r.Gaps, r.Number}
 }
 
-// resetRetainedBodies makes the retained messages forget the queued copies (bodies, see bodyOf) that were created for them below
-// level.Queues, because those copies have no position. Messages that are already queued do not change.
+// resetRetainedBodies runs at the upgrade to level.Queues. It unlinks each retained message from its copy for session queues (see bodyOf),
+// because a copy made before the upgrade has no position. Messages that are already queued do not change.
 func (m *Machine) resetRetainedBodies() {
 	for _, e := range m.retained.topics.All() {
 		if e.body != nil {
@@ -37,8 +37,8 @@ func (m *Machine) resetRetainedBodies() {
 	}
 }
 
-// appendWithPosition appends the numbers with which a record starts. If the position is known, a 0 and the position precede them. The first
-// of the numbers is never 0, so a reader can tell whether there is a position.
+// appendWithPosition appends the numbers with which a stored value (record) starts. If the position is known, a 0 and the position precede
+// them. The first of the numbers is never 0, so a reader can tell whether there is a position.
 func appendWithPosition(dst []byte, p Position, numbers ...uint64) []byte {
 	if (p != Position{}) {
 		dst = appendNumbers(appendNumber(dst, p.Number), 0, p.Index, uint64(p.Gaps))
@@ -72,7 +72,7 @@ func (l *loader) position() (p Position) {
 	}
 	l.decoder.Uvarint()
 	p = Position{l.pastIndex(), l.time(), number}
-	l.check(l.machine.level >= level.Queues, "place below its level")
+	l.check(l.machine.level >= level.Queues, "positions are not supported at this machine level")
 	return p
 }
 

@@ -40,7 +40,7 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	return Applied
 }
 
-// addPublishEffect adds the effect that says who has published a message.
+// addPublishEffect adds a Deliver, Direct or Undeliverable effect for a message and its publisher.
 func (m *Machine) addPublishEffect(kind Kind, from *session, msg *Message, res *Result) {
 	res.Effects = append(res.Effects, Effect{})
 	e := &res.Effects[len(res.Effects)-1]
@@ -69,7 +69,7 @@ func (m *Machine) retain(s *session, msg *Message) bool {
 // matching collects the recipients of a message. Its lists are empty between messages.
 type matching struct {
 	publisher string // client ID of the publisher
-	serial    uint64 // counts the matched messages, so that a session's match can be recognised as outdated
+	serial    uint64 // number of the message being matched; a session.match with another number belongs to an earlier message
 	sessions  []*session
 	groups    []*group
 	onSession func(*session, subscriptionOptions)
@@ -80,8 +80,8 @@ type matching struct {
 type match struct {
 	serial uint64
 	qos    byte
-	retain bool // one of them has Retain As Published
-	order  bool // one of them requests the message's position
+	retain bool // one of the subscriptions has Retain As Published
+	order  bool // one of the subscriptions requests the message's position
 	ids    []uint32
 }
 
@@ -108,12 +108,12 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 	}
 }
 
-// deliver delivers a message to all subscribers: first with a single Deliver effect to the local sessions, whose nodes match their
-// subscriptions, then with a Send each to the persistent sessions, oldest first, and to the shared subscriptions (groups).
+// deliver delivers a message to all subscribers. It adds a single Deliver effect for all local sessions, whose subscriptions each node
+// matches itself. Then it adds a Send effect for each persistent session, oldest first, and for each shared subscription (group).
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	at := len(res.Effects)
 	m.addPublishEffect(Deliver, from, msg, res)
-	if m.work.refusing.Len() > 0 { // work queues that refuse when full go first, before sessions use up the room checked by publish
+	if m.work.refusing.Len() > 0 { // publish found room in the queues that refuse when full; fill them before sessions use up that room
 		m.deliverToQueues(&res.Effects[at], &m.work.refusing)
 	}
 	if m.sessions.filters.Len() > 0 || m.groups.filters.Len() > 0 {
@@ -128,9 +128,9 @@ func (m *Machine) deliver(from *session, msg *Message, res *Result) {
 	m.messages++
 }
 
-// deliverToSessions sends the message to persistent sessions and groups. A session gets it once for all its matching
-// subscriptions, at their highest QoS and with all their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4]. Its shared
-// subscriptions are independent of that.
+// deliverToSessions sends the message to persistent sessions and shared subscriptions. A session gets it once for all its matching ordinary
+// subscriptions, at their highest QoS and with all their identifiers [MQTT-3.3.4-2] [MQTT-3.3.4-4]. A shared subscription may send the
+// session another copy.
 func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	g := &m.matching
 	g.publisher = from.client
@@ -179,14 +179,14 @@ func (m *Machine) send(s *session, p pending, res *Result) {
 	}
 }
 
-// send adds a Send if the session is connected.
+// send adds a Send effect if the session is connected.
 func (r *Result) send(s *session, number uint64, p *pending) {
 	if s.connected {
 		r.Effects = append(r.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: p.delivery(number)})
 	}
 }
 
-// overflow counts a delivery that exceeds a limit. If the session is connected, its connection is closed with an Overflow.
+// overflow counts a delivery that exceeds a limit. If the session is connected, an Overflow effect closes its connection.
 func (m *Machine) overflow(s *session, res *Result) {
 	m.counts.QueueRefused++
 	if s.connected {
@@ -200,8 +200,8 @@ func (m *Machine) overflow(s *session, res *Result) {
 // The publisher's node sets Message.Direct when it checks the permission to send direct messages. So a message or will that was accepted
 // below level.Queues stays an ordinary message, even if its topic begins with $to/ and it is published after the upgrade.
 
-// sendDirect sends a direct message. If the recipient has no room for it, sendDirect returns the recipient and the message (as a body), and
-// otherwise nil. A recipient without room is not disconnected with an Overflow, because it did not ask for the message.
+// sendDirect sends a direct message. If the recipient's queue has no room, sendDirect returns the recipient and the message, and otherwise
+// nil. Such a recipient is not disconnected with an Overflow effect, because it did not ask for the message.
 func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
 	to, b := m.sessions.byClient[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.position())

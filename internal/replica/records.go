@@ -7,31 +7,31 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Kinds of records, which are the first byte of their keys. Records only refer to records of lower kinds, so that Load
-// can process them in one pass.
+// The state is stored as key-value pairs called records. The first byte of a key is the record's kind. Records only refer to records of
+// lower kinds, so that Load can process them in one pass.
 //
 //	kind          rest of the key        value
 //	meta          -                      index, time, number of bodies created; above level 1 also the level and the gaps;
-//	                                     once a list of members was approved, the number of changes and the poll
-//	member        number                 incarnation, next number, the members that suspect it
+//	                                     once a list of members was approved, the number of member changes and the current vote
+//	member        number                 incarnation, next transaction number, the members that consider it down
 //	body          id                     a queued message, shared by all its deliveries
 //	retained      topic                  a retained message
 //	session       client id              the session's fields that are in no other record
-//	subscription  session, filter        options; the index at which it joined, if it is shared
-//	page          session, first          packet identifiers that wait for PUBREL, 256 a record
-//	queued        session, number         an unfinished delivery, with the ID of its body, from below level 6 (session_block_upgrade.go)
+//	subscription  session, filter        options; for a shared subscription also the index at which the session joined it
+//	page          session, page number   packet identifiers that wait for PUBREL, up to 256 in a record
+//	queued        session, number        an unfinished delivery, with the ID of its body, from below level 6 (session_block_upgrade.go)
 //	group         $share/group/filter    the next member in the round robin
 //	ban           kind, value            an active ban: expiry, reason, submitting member, index
 //	entry         key                    the entry: index, submitting member, key, value
-//	block         session, first number   up to 64 unfinished deliveries, in ranges (session_block.go)
-//	cursor        session, end number     the retained messages that a subscription has yet to get (retained_cursor.go)
+//	block         session, first number  up to 64 unfinished deliveries, in ranges (session_block.go)
+//	cursor        session, end number    the retained messages that a subscription has yet to get (retained_cursor.go)
 //	bridge        name                   its configuration, owner, position, losses and offsets
-//	bookmark      session                its position in the history, and its parked messages (history_recall.go)
+//	bookmark      session                its position in the history, and the new messages buffered for it (history_recall.go)
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
 //	piece         member, number         a part of the Publish that the member is sending (command_piece.go)
 //	work queue    name                   its filter and settings (work_records.go)
 //	worker        session, name          a session's membership in a work queue
-//	job           name, serial           a message in a work queue, with the ID of its body, its failures and who has it
+//	job           name, serial           a message in a work queue, with the ID of its body, its failures and its assigned session
 //	quota         user                   the limits that an operator has set for the user (account_quota.go)
 //
 // From level 7 on, a retained message, a work queue and the body of a direct message begin with the user, operator or bridge that is

@@ -49,7 +49,7 @@ type walk struct {
 	bodies  map[*body]struct{} // bodies that were already passed to f
 }
 
-// emit passes a record to f. It skips parts of the state without a record, such as a member that has not submitted anything.
+// emit passes a record to f. It skips parts of the state that are not stored, such as a member that has not submitted anything.
 func (w *walk) emit(r record) {
 	if k := r.tracked(); k.recorded && !k.deleted {
 		c := w.machine.hasher.encode(r)
@@ -77,7 +77,7 @@ func (w *walk) session(s *session) {
 	}
 }
 
-// block passes the records of a block's deliveries to f, and the records of their messages unless these were passed before.
+// block passes the records of a block of queued deliveries to f, and the records of their messages unless these were passed before.
 func (w *walk) block(b *block) {
 	w.emit(b)
 	for _, s := range b.singles {
@@ -96,9 +96,9 @@ func (w *walk) body(b *body) {
 	}
 }
 
-// InOutline reports whether a record is one of the few that are needed to export or restore the history that belongs to a state: the index,
-// the tree over the stream, the bridges, and the key-value entries whose keys begin with entryPrefix. Load can make a small state machine
-// from these records alone, which may only be read.
+// InOutline reports whether a record is needed to export or restore the history that belongs to a state. These few records are the stream
+// index, the stream's Merkle tree, the bridges, and the key-value entries whose keys begin with entryPrefix. Load can make a small state
+// machine from these records alone, which may only be read.
 func InOutline(key []byte, entryPrefix string) bool {
 	switch key[0] {
 	case recordMeta, recordTree, recordBridge:

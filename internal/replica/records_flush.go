@@ -20,7 +20,7 @@ type record interface {
 // recordState tracks whether a record has changed, and what it contributes to the hash.
 type recordState struct {
 	seed        lthash.Seed // the record's current contribution to the hash; valid only if recorded is true
-	changeIndex int32       // 1 + its index in changes; 0: it has not changed
+	changeIndex int32       // 1 + the record's index in the list of changes; 0 if it has not changed
 	recorded    bool        // the record is part of the hash: Flush has returned it, or Load has read it
 	deleted     bool        // the record was deleted
 }
@@ -31,7 +31,7 @@ func (k *recordState) tracked() *recordState { return k }
 // then are not listed.
 type changes []record
 
-// touch records that a record is new or has changed.
+// touch marks a record as new or changed.
 func (c *changes) touch(r record) {
 	if k := r.tracked(); k.changeIndex == 0 && !k.deleted {
 		*c = append(*c, r)
@@ -39,7 +39,7 @@ func (c *changes) touch(r record) {
 	}
 }
 
-// drop records that a record was deleted.
+// drop marks a record as deleted.
 func (c *changes) drop(r record) {
 	k := r.tracked()
 	switch {
@@ -51,7 +51,7 @@ func (c *changes) drop(r record) {
 	k.deleted = true
 }
 
-// revive records that a record exists, although it may have been deleted before.
+// revive marks a record as changed, and undoes an earlier deletion.
 func (c *changes) revive(r record) {
 	r.tracked().deleted = false
 	c.touch(r)
@@ -105,8 +105,8 @@ func (m *Machine) Flush(f func(key, value []byte)) {
 // led to it.
 func (m *Machine) Hash() [sha256.Size]byte { return m.hasher.sum }
 
-// addUntracked adds the changes that are not tracked when they happen, because they happen with every transaction or are often undone
-// before the next Flush.
+// addUntracked marks as changed the records that nearly every transaction changes, which is cheaper than marking them each time. It also
+// removes the empty pages of packet identifiers, which were kept for reuse until this Flush.
 func (m *Machine) addUntracked() {
 	if m.index > 0 {
 		m.changes.touch(&m.meta)
@@ -177,7 +177,7 @@ func (c change) compare(other change) int {
 	return cmp.Or(bytes.Compare(c.key, other.key), oneIf(other.deleted)-oneIf(c.deleted))
 }
 
-// replace makes the record inherit the hashed state of a deleted record with the same key, so that rehash treats it as an update.
+// replace lets a new record take over the hash contribution of a deleted record with the same key, so that rehash sees an update.
 func (k *recordState) replace(old *recordState) {
 	k.seed, k.recorded = old.seed, true
 	old.recorded = false

@@ -12,12 +12,12 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 
-// Load restores a machine from all records that Flush has produced for the state, sorted by key. The state machine behaves
-// like the original one and has the same Hash. It keeps no references to the records.
+// Load restores a state machine from all its records, as Flush has produced them, sorted by key. The result behaves like the original state
+// machine and has the same Hash. It keeps no references to the records.
 //
-// Load returns ErrMalformed if the records are not in the form that Flush produces, are inconsistent, or exceed a
-// limit, so they may come from an untrusted source. Only Hash can tell whether they are complete and correct. If
-// reading the records fails, the caller must end the sequence and discard the state machine.
+// The records may come from an untrusted source: Load returns ErrMalformed if they are not in the form that Flush produces, are
+// inconsistent, or exceed a limit. Only comparing Hash with a trusted value shows whether they are complete and correct. If reading the
+// records fails, the caller must end the sequence and discard the state machine.
 func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machine, error) {
 	m := New(members, limits)
 	l := loader{machine: m, bodies: map[uint64]*body{}, sessions: map[uint64]*session{}}
@@ -27,11 +27,11 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 		}
 	}
 	if l.unused > 0 || l.missingGroups > 0 {
-		return nil, fmt.Errorf("load records: %w: %d messages without use, %d groups without record",
+		return nil, fmt.Errorf("load records: %w: %d messages that no queue refers to, %d groups without record",
 			ErrMalformed, l.unused, l.missingGroups)
 	}
 	m.findUnconverted()
-	m.changes.reset() // what was loaded counts as flushed
+	m.changes.reset() // the loaded records are already stored, so the next Flush must not return them
 	m.hasher.sum = m.hasher.hash.Sum()
 	return m, nil
 }
@@ -161,7 +161,7 @@ func (l *loader) member() record {
 	l.check(n.incarnation > 0, "incarnation 0")
 	for last := -1; l.decoder.Err == nil && len(l.decoder.Rest) > 0; {
 		by := l.node()
-		l.check(by > last && by != n.member, "suspected by whom")
+		l.check(by > last && by != n.member, "invalid list of suspecting members")
 		n.suspectedBy = append(n.suspectedBy, by)
 		last = by
 	}
@@ -220,7 +220,7 @@ func (l *loader) client() string {
 	return s
 }
 
-// share returns the body with the given ID for a retained message. If that body was loaded before, it must hold the same message.
+// share returns a retained message's copy for session queues (body) by its ID. If that copy is already loaded, it must be the same message.
 func (l *loader) share(id uint64, e *retainedEntry) *body {
 	b, position := l.bodies[id], l.machine.positionOf(&e.Retained)
 	if b == nil {
@@ -228,7 +228,7 @@ func (l *loader) share(id uint64, e *retainedEntry) *body {
 		l.bodies[id] = b
 	}
 	same := b.time == e.Time && b.position == position && bytes.Equal(b.message.append(nil), e.Message.append(nil))
-	l.check(same, "a body that is another message")
+	l.check(same, "queued copy differs from its retained message")
 	e.Message = b.message
 	return b
 }
@@ -239,11 +239,11 @@ func (l *loader) group() record {
 	if !l.check(g != nil, "group without members") {
 		return nil
 	}
-	l.check(next < uint64(len(g.members)), "turn of nobody")
+	l.check(next < uint64(len(g.members)), "next member of a group is out of range")
 	g.next = int(next)
 	slices.SortFunc(g.members, func(a, b *storedSubscription) int { return cmp.Compare(a.joined, b.joined) })
 	for i, h := range g.members[1:] {
-		l.check(h.joined > g.members[i].joined, "two members in one place")
+		l.check(h.joined > g.members[i].joined, "two members joined a group at the same index")
 	}
 	l.missingGroups--
 	return g
@@ -264,7 +264,7 @@ func (l *loader) entry() record {
 	d, m := &l.decoder, l.machine
 	e := &KeyValue{Index: l.pastIndex(), Node: l.node(), Key: d.entryKey()}
 	e.Value = d.entryValue()
-	l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "an entry that cannot be")
+	l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "empty, duplicate or unsupported entry")
 	if d.Err != nil {
 		return nil
 	}

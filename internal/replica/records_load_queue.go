@@ -25,7 +25,7 @@ func (l *loader) single() record {
 func (l *loader) block() record {
 	d := &l.decoder
 	s, first := l.sessionRef(), d.Uvarint()
-	if !l.check(l.machine.level >= level.Queues, "block below its level") {
+	if !l.check(l.machine.level >= level.Queues, "blocks are not supported at this machine level") {
 		return nil
 	}
 	b := s.blockFor(first, false)
@@ -37,7 +37,7 @@ func (l *loader) block() record {
 		l.check(offset+length <= blockSize, "range beyond its block")
 		for i := range length {
 			step := d.Uvarint()
-			id += step>>1 ^ -(step & 1) // as binary.Varint
+			id += step>>1 ^ -(step & 1) // zigzag decoding, as in binary.Varint
 			p.body = l.bodies[id]
 			l.addDelivery(b, b.first+offset+i, p)
 		}
@@ -47,20 +47,20 @@ func (l *loader) block() record {
 	return b
 }
 
-// flags reads what pending.flags has written.
+// flags reads the flags of a queued delivery, which pending.flags has written.
 func (l *loader) flags() pending {
 	flags := l.decoder.flags(queuedEnd)
 	p := pending{
 		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0,
 		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
 	}
-	l.check(!p.order || l.machine.level >= level.Queues, "order below its level")
+	l.check(!p.order || l.machine.level >= level.Queues, "positions are not supported at this machine level")
 	l.check(p.qos == 1 && !p.received || p.qos == 2, "QoS")
 	return p
 }
 
-// addDelivery appends a delivery to its block, and reports whether it is valid. It checks the limits without deliveryOverhead, because
-// deliveries that were queued below level.Queues may exceed them.
+// addDelivery appends a delivery to its block, and reports whether it is valid. It checks the limits without the fixed charge for each
+// delivery (deliveryOverhead), because deliveries that were queued below level.Queues were accepted without that charge.
 func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 	m, q := l.machine, &b.session.queue
 	if number == q.next && !b.session.connected && m.level >= level.Queues {

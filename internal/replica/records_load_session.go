@@ -24,9 +24,9 @@ func (l *loader) session() record {
 	if flags&sessionWill != 0 {
 		s.will = l.message()
 	}
-	l.check(s.queue.offered <= s.queue.next, "offered what there is not")
+	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
 	l.check(s.persistent || s.expiry == 0 && s.connected, "local session without a connection")
-	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions in one place")
+	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions with the same index or client id")
 	if d.Err != nil {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (l *loader) addSession(s *session) {
 	m.sessions.byClient[s.client] = s
 	s.account = m.accounts.of(holderOf(s.client, s.user))
 	m.chargeSession(s, 1)
-	l.check(m.counts.SessionBytes <= m.limits.SessionBytes, "too much of sessions")
+	l.check(m.counts.SessionBytes <= m.limits.SessionBytes, "sessions exceed their size limit")
 	l.check(m.counts.Sessions <= m.limits.Sessions, "too many sessions")
 }
 
@@ -74,14 +74,14 @@ func (l *loader) connect(s *session) {
 func (l *loader) overtake(s *session) {
 	m := l.machine
 	n := m.members.nodes[s.overtaken.Node]
-	l.check(m.level >= level.Queues && s.connected, "superseded connection where there is none")
+	l.check(m.level >= level.Queues && s.connected, "unexpected superseded connection")
 	l.check(s.overtaken.Incarnation == n.incarnation, "superseded connection of another incarnation")
 	l.check(n.overtaken[s.overtaken.Number] == nil, "one connection superseded twice")
 	n.overtaken[s.overtaken.Number] = s
 }
 
 func (l *loader) disconnect(s *session, willAt, endAt int64, urgent bool) {
-	l.check(s.expiry > 0, "session without a connection that does not last")
+	l.check(s.expiry > 0, "disconnected session with expiry 0")
 	if s.will != nil {
 		s.willAt = timer{session: s, at: willAt, urgent: true}
 		l.machine.sessions.startTimer(&s.willAt)
@@ -106,7 +106,7 @@ func (l *loader) subscription() record {
 	l.check(h.id <= maxSubscriptionID, "subscription identifier")
 	sub := d.subscription()
 	h.filter, h.qos, h.noLocal, h.retainAsPublished, h.order = sub.Filter, sub.QoS, sub.NoLocal, sub.RetainAsPublished, sub.Order
-	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "place among members")
+	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "index at which a shared subscription was joined")
 	if d.Err != nil {
 		return nil
 	}

@@ -12,7 +12,7 @@ type Retained struct {
 	Message *Message
 	Index   uint64
 	Time    int64  // start of the expiry interval, on the clock of Result.Time
-	Gaps    int64  // equal to Result.Gaps from level.Queues on; 0 at lower levels
+	Gaps    int64  // total length of the cluster's long outages (Result.Gaps) from level.Queues on; 0 at lower levels
 	Number  uint32 // see Position.Number
 	// ClientID is the publisher's client ID. It is needed for No Local [MQTT-3.8.3-3].
 	ClientID string
@@ -30,7 +30,7 @@ type retained struct {
 	topics   topic.Names[*retainedEntry]
 	expiring container.Heap[*retainedEntry] // the earliest deadline first
 	bytes    int
-	replayed map[version]*body // bodies of the retained messages that are queued for new subscriptions
+	replayed map[version]*body // the copies of retained messages that are queued for new subscriptions
 }
 
 // retainedEntry is a retained message in the store.
@@ -38,8 +38,8 @@ type retainedEntry struct {
 	recordState
 	Retained
 	account   *account
-	heapIndex int   // in the heap, if the message expires
-	body      *body // see bodyOf; nil unless it was sent to a new subscription below level.Queues
+	heapIndex int   // index in retained.expiring; valid only if the message expires
+	body      *body // the copy for session queues (see bodyOf); nil unless it was sent to a new subscription below level.Queues
 }
 
 // Before implements container.Item.
@@ -62,8 +62,8 @@ func (s *retained) hasRoom(old *retainedEntry, r *Retained) bool {
 	return s.topics.Len()+count <= s.limits.Retained && s.bytes+bytes <= s.limits.RetainedBytes
 }
 
-// exceedsRetained checks whether a new retained message would exceed the account's share of a limit. The argument old is the message that
-// it replaces, or nil. If it is not known who is charged for that message, it counts as the account's own.
+// exceedsRetained checks whether a new retained message would exceed the account's share or quota. The argument old is the message that it
+// replaces, or nil. If the holder of the old message is unknown, the old message counts as belonging to this account.
 func (m *Machine) exceedsRetained(a *account, old *retainedEntry, r *Retained) excess {
 	count, bytes := r.growth(old)
 	ownCount, ownBytes := count, bytes

@@ -18,13 +18,13 @@ type cursor struct {
 	options   subscriptionOptions // the subscription's options at the time of the SUBSCRIBE
 	index     uint64              // index of the SUBSCRIBE
 	after     string              // the last topic examined
-	next, end uint64              // the reserved numbers that are unused: next to end-1
+	next, end uint64              // the reserved delivery numbers from next to end-1 are still unused
 }
 
 // PausedReplay is a Subscribe whose retained messages have not all been sent. See Replay.
 type PausedReplay struct {
 	Index  uint64 // index of the Subscribe
-	Number uint64 // the remaining messages must be sent before the deliveries from this number on
+	Number uint64 // the remaining retained messages must be sent before any delivery with this number or a higher one
 }
 
 // cost returns the size of the cursor that counts towards Limits.SubscriptionBytes.
@@ -86,7 +86,7 @@ func (l *loader) cursor() record {
 	c.options = subscriptionOptions{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order}
 	c.after = string(d.Block(math.MaxUint16))
 	l.check(id <= maxSubscriptionID, "subscription identifier")
-	if !l.check(l.machine.level >= level.Queues, "cursor below its level") {
+	if !l.check(l.machine.level >= level.Queues, "cursors are not supported at this machine level") {
 		return nil
 	}
 	c.sub = s.subscriptions[sub.Filter]

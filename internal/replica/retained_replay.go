@@ -17,8 +17,8 @@ const (
 	replaySteps = 8192
 )
 
-// Replay asks for the next retained messages of a Subscribe that was Paused. Its effects are Continued, the Sends, and
-// Paused if there may be more. It sends nothing while an earlier Subscribe of the session is paused.
+// Replay asks for the next batch of retained messages after a Subscribe has had the effect Paused. Its effects are Continued, a Send for
+// each message, and Paused if there may be more. It sends nothing while an earlier Subscribe of the session is paused.
 type Replay struct {
 	Connection uint64
 	Index      uint64 // index of the Subscribe
@@ -48,8 +48,8 @@ func (m *Machine) newBatch() batch {
 
 func (b *batch) spent() bool { return b.messages <= 0 || b.bytes <= 0 || b.steps <= 0 }
 
-// startReplay sends the retained messages for a subscription that was just made, and leaves a cursor if they exceed the
-// batch. It replaces an unfinished replay for the same filter.
+// startReplay sends the retained messages for a new subscription, and stores a cursor if they do not all fit into the batch. It replaces an
+// unfinished replay for the same filter.
 func (m *Machine) startReplay(h *storedSubscription, left *batch, res *Result) {
 	m.dropCursor(h)
 	s := h.session
@@ -73,7 +73,7 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	var done *cursor
 	for len(s.cursors) > 0 && s.cursors[0].index == r.Index {
 		c := s.cursors[0]
-		if done != nil { // skip no delivery numbers: a wide gap would make the node wait for acknowledgements
+		if done != nil { // reuse the previous cursor's spare delivery numbers: a wide gap would make the node wait for acknowledgements
 			c.next = done.next
 		}
 		had := c.cost()
@@ -102,7 +102,7 @@ func (m *Machine) mayPause(s *session, growth int, res *Result) bool {
 }
 
 // replay sends a cursor's next retained messages, sorted by topic and with the RETAIN flag [MQTT-3.3.1-8], and reports whether there may be
-// more. The replay ends when a message does not fit. Otherwise every further batch would close the client's connection again.
+// more. If a limit refuses a message, the connection is closed and the replay ends; continuing it would close every later connection too.
 func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 	if c.next == c.end || left.spent() {
 		return c.next < c.end

@@ -14,8 +14,8 @@ type sessions struct {
 	urgentTimers, otherTimers schedule
 
 	subscriptionBytes int      // see Limits.SubscriptionBytes
-	pageBytes         int      // see session.pageCost
-	unconverted       []*block // blocks that are still stored in the old format, see convert
+	pageBytes         int      // total size of the packet identifiers that wait for PUBREL; see session.pageCost
+	unconverted       []*block // blocks of queued deliveries that are still stored in the old format; see convert
 }
 
 // session is the state of a client. Every connected client has one. A disconnected client has one only if its session is persistent.
@@ -28,16 +28,16 @@ type session struct {
 	createdAt  uint64 // index of the CONNECT that created it; unique among sessions
 	conn       Conn   // the current connection, or the last one if disconnected
 	connected  bool
-	overtaken  Conn // a superseded connection that may still publish, see overtake
+	overtaken  Conn // an earlier connection that was taken over but may still publish; see overtake
 	persistent bool
-	expiry     uint32 // seconds; 0: it ends with the connection
+	expiry     uint32 // session expiry interval in seconds; 0: the session ends with the connection
 	will       *Message
 	willDelay  uint32 // seconds
 
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
 	queue         queue
 	bookmark      *bookmark      // position in the history; nil unless subscriptions began there
-	cursors       []*cursor      // progress in sending retained messages, by delivery number
+	cursors       []*cursor      // each new subscription's progress through the retained messages, sorted by delivery number
 	work          *sessionWork   // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
@@ -73,10 +73,10 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	}
 	var overtaken Conn
 	if old != nil {
-		if old.connected && old.user == c.User { // late messages are published as the session's user, so the user must be the same
+		if old.connected && old.user == c.User { // the old connection's late messages get the session's user, so it must not change
 			overtaken = old.conn
 		}
-		if old.conn.Node == res.Node { // after a move to another node, count no failed attempt: the old node may be at fault
+		if old.conn.Node == res.Node { // count a failed attempt for work queue messages, except after a move: the old node may be at fault
 			m.failOldestJobs(old, old.queue.next)
 		}
 		m.takeOver(old, present, res)
@@ -137,13 +137,11 @@ func (m *Machine) setWill(s *session, will *Message) {
 	m.chargeWill(s, s.cost()-had)
 }
 
-// takeOver prepares the existing session of a client ID for a new connection. The session continues if goesOn is true,
-// otherwise it ends.
+// takeOver prepares the existing session of a client ID for a new connection. The session continues if goesOn is true, otherwise it ends.
 //
-// The will of the old connection is published for all protocol versions: in MQTT 5 because the connection or the
-// session ends [MQTT-3.1.2-8], in 3.1.1 because the server closes the connection without a DISCONNECT. The exception is
-// a will with a delay if the session continues, because the client has reconnected before the delay is over
-// [MQTT-3.1.3-9].
+// The will of the old connection is published for all protocol versions: in MQTT 5 because the connection or the session ends
+// [MQTT-3.1.2-8], in 3.1.1 because the server closes the connection without a DISCONNECT. The exception is a will with a delay if the
+// session continues, because the client has reconnected before the delay is over [MQTT-3.1.3-9].
 func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 	if old.connected {
 		m.endConnection(old, Superseded, res)
@@ -184,7 +182,7 @@ func (m *Machine) Stored(client string) bool {
 // connection. The client resends messages at QoS 1 and 2, but not at QoS 0. So from level.Queues on, late messages at QoS 0 are still
 // published, as long as the client's messages stay in order.
 
-// overtake records that the session's connection has superseded conn.
+// overtake records that the session's connection has taken over from conn, whose late messages at QoS 0 are still accepted.
 func (m *Machine) overtake(s *session, conn Conn) {
 	if m.level < level.Queues {
 		return
@@ -209,8 +207,8 @@ func (m *Machine) forgetOvertaken(s *session) {
 	}
 }
 
-// publishOvertaken publishes a late message at QoS 0 of the superseded connection. The first late message at QoS 1 or 2 ends this: the
-// client will resend that message, and later messages at QoS 0 must not be published before it.
+// publishOvertaken publishes a late message at QoS 0 of the superseded connection. After a late message at QoS 1 or 2, no more are
+// accepted: the client will resend that message, and later messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
 	if p.Message.QoS > 0 {
 		m.forgetOvertaken(s)

@@ -9,16 +9,16 @@ import (
 // encode for each change.
 const blockSize = 64
 
-// block holds a session's unfinished deliveries within a range of blockSize numbers. It is stored and hashed as one record, except in the
-// format from below level.Queues, which has a record for each delivery (see single). An empty block is deleted.
+// block holds a session's unfinished deliveries within a range of blockSize delivery numbers. It is stored and hashed as one record, except
+// in the old format used below level.Queues, which has a record for each delivery (see single). An empty block is deleted.
 type block struct {
 	recordState
 	session *session
-	first   uint64    // a multiple of blockSize
+	first   uint64    // the first delivery number of the range; a multiple of blockSize
 	list    []pending // by ascending offset
 	singles singles   // nil unless it is stored in the old format, with a record for each delivery
 
-	watched int   // 1 + its index in queue.expiring; 0: it is not there
+	watched int   // 1 + the block's index in the heap queue.expiring; 0 if it is not in the heap
 	expires int64 // no delivery of the block expires before this time; valid only if watched is not 0
 }
 
@@ -32,7 +32,7 @@ func newBlock(s *session, number uint64, single bool) *block {
 
 func (b *block) number(i int) uint64 { return b.first + uint64(b.list[i].offset) }
 
-// search returns the index that a delivery has, or would have.
+// search returns the index in b.list of the delivery with the given number, or where it would be inserted.
 func (b *block) search(number uint64) (i int, found bool) {
 	if n := len(b.list); n == 0 || b.number(n-1) < number {
 		return n, false
@@ -43,7 +43,7 @@ func (b *block) search(number uint64) (i int, found bool) {
 // insert adds a delivery and returns its index.
 func (b *block) insert(number uint64, p pending, c *changes) int {
 	p.offset, p.via = uint8(number-b.first), b.intern(p.via)
-	if n := len(b.list); n == cap(b.list) { // append would grow beyond blockSize
+	if n := len(b.list); n == cap(b.list) { // grow the list here, because append could allocate more than blockSize elements
 		b.list = append(make([]pending, 0, min(max(2*n, 1), blockSize)), b.list...)
 	}
 	i, _ := b.search(number)
@@ -52,8 +52,8 @@ func (b *block) insert(number uint64, p pending, c *changes) int {
 	return i
 }
 
-// intern returns an equal value that the block already uses, or else v. So the values of type via (the subscriptions that caused a
-// delivery) in one block can be compared by pointer.
+// intern returns a pointer to a value equal to v that the block already uses, or else v. Within one block, values of type via (the
+// subscriptions that caused a delivery) can therefore be compared by pointer.
 func (b *block) intern(v *via) *via {
 	for i := len(b.list) - 1; i >= 0 && v != nil; i-- {
 		if v.equal(b.list[i].via) {
@@ -95,8 +95,8 @@ func (b *block) appendKey(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(appendSessionKey(dst, recordBlock, b.session), b.first)
 }
 
-// appendValue encodes the block as ranges of consecutive deliveries that differ only in their messages (bodies). A range starts with its
-// offset, length, flags and via. Each body ID follows as the difference from the previous ID, which usually takes one byte.
+// appendValue encodes the block as ranges of consecutive deliveries that differ only in their messages. A range starts with its offset,
+// length, flags and subscriptions. Each message's ID follows as the difference from the previous ID, which usually takes one byte.
 func (b *block) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, b.session.createdAt, b.first)
 	id := uint64(0)

@@ -11,11 +11,11 @@ import (
 // Below level.Queues each delivery has a record of its own. Converting millions of them at once to blocks, which store up to 64 deliveries
 // in one record, would stop all nodes for many seconds, so each transaction after the upgrade converts only a few blocks.
 const (
-	convertEvery = 2_000_000 // one block is converted per this many ns of the state machine's time
+	convertEvery = 2_000_000 // one block is converted every 2 ms of the state machine's time
 	convertMost  = 4         // maximum number of blocks that one transaction converts
 )
 
-// single is the record of one delivery.
+// single is the record of one delivery in the old format.
 type single struct {
 	recordState
 	block  *block
@@ -69,9 +69,9 @@ func (m *Machine) findUnconverted() {
 	})
 }
 
-// convert replaces the per-delivery records of some blocks by one record per block. The time since the last transaction decides how many
-// blocks (see convertEvery). It starts with the last block, so that Load, which reads single records first, gets a session's deliveries in
-// order.
+// convert replaces the per-delivery records of some blocks by one record per block. The number of blocks depends on the time since the last
+// transaction (see convertEvery). It converts the last block first: Load reads records of the old format before those of the new format,
+// and must get a session's deliveries in order.
 func (m *Machine) convert(since int64) {
 	for due := min(m.time/convertEvery-since/convertEvery, convertMost); due > 0 && len(m.sessions.unconverted) > 0; {
 		last := len(m.sessions.unconverted) - 1

@@ -2,7 +2,7 @@ package replica
 
 import "slices"
 
-// pending is an unfinished delivery. There may be millions, so it takes only 24 bytes and shares its message with others.
+// pending is a queued message for one session that is not acknowledged yet. There may be millions, so it takes only 24 bytes.
 type pending struct {
 	body     *body
 	via      *via  // nil unless there is a shared subscription or a subscription identifier
@@ -20,7 +20,7 @@ type numbered struct {
 	pending
 }
 
-// delivery returns what the connection's node has to send.
+// delivery returns the Delivery that the connection's node has to send.
 func (p *pending) delivery(number uint64) *Delivery {
 	b := p.body
 	return &Delivery{
@@ -34,7 +34,7 @@ type via struct {
 	ids   []uint32 // subscription identifiers, ascending
 }
 
-// newVia returns nil if there is neither a shared subscription nor an identifier.
+// newVia returns a via, or nil if there is neither a shared subscription nor a subscription identifier.
 func newVia(group string, ids []uint32) *via {
 	if group == "" && len(ids) == 0 {
 		return nil
@@ -68,8 +68,7 @@ func (p *pending) ids() []uint32 {
 	return p.via.ids
 }
 
-// ownBytes returns the size of a delivery without its message: the subscription identifiers and the name of the shared
-// subscription.
+// ownBytes returns the size of a delivery without its message: the subscription identifiers and the name of the shared subscription.
 func (p *pending) ownBytes() int { return ownBytes(p.group(), len(p.ids())) }
 
 func ownBytes(group string, ids int) int { return len(group) + 4*ids }
@@ -92,7 +91,7 @@ func (m *Machine) newBody(msg *Message, time int64, position Position) *body {
 	return &body{id: m.bodies, message: msg, time: time, position: position}
 }
 
-// addUse counts a new delivery of a body. The first one makes the body part of the state.
+// addUse counts a new delivery of a queued message. The first delivery adds the message to the stored state.
 func (m *Machine) addUse(p *pending) {
 	b := p.body
 	if b.uses++; b.uses > 1 {
@@ -105,7 +104,7 @@ func (m *Machine) addUse(p *pending) {
 	}
 }
 
-// removeUse counts the end of a delivery of a body. The last one removes the body from the state.
+// removeUse counts the end of a delivery of a queued message. The end of the last delivery removes the message from the stored state.
 func (m *Machine) removeUse(p *pending) {
 	b := p.body
 	if b.uses--; b.uses > 0 {

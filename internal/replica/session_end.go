@@ -50,7 +50,7 @@ func (m *Machine) endConnection(s *session, kind Kind, res *Result) {
 	m.groups.eachMembership(s, (*group).markOffline)
 }
 
-// detachConnection removes the session's connection and adds an effect of the given kind. The caller updates the groups.
+// detachConnection removes the session's connection and adds an effect of the given kind. The caller updates the shared subscriptions.
 func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.members.nodes[s.conn.Node].connections, s.conn.Number)
@@ -61,8 +61,8 @@ func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 	res.effect(kind, s)
 }
 
-// afterDisconnect starts the timers of a disconnected session, or ends it if its expiry is 0. The will is discarded unless
-// publishWill is true.
+// afterDisconnect starts the timers of a disconnected session, or ends it if its expiry is 0. The will is discarded unless publishWill is
+// true.
 func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
 	m.changes.touch(s)
 	if !publishWill {
@@ -110,8 +110,8 @@ func (m *Machine) endSession(s *session, res *Result) {
 	m.chargeSession(s, -1)
 }
 
-// publishWill publishes the will, if there is one. If it cannot be retained because of a limit, it is still delivered,
-// because the client is gone and cannot be told.
+// publishWill publishes the will, if there is one. If a limit keeps it from being retained, it is still delivered, because the client is
+// gone and cannot be sent an error.
 func (m *Machine) publishWill(s *session, res *Result) {
 	s.willAt.stop()
 	will := s.will

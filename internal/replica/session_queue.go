@@ -13,10 +13,10 @@ import (
 // queue holds the unfinished deliveries of a session at QoS 1 and 2.
 type queue struct {
 	next    uint64 // number of the next delivery
-	offered uint64 // deliveries below this number may have been sent; those from it on have not
-	// implied counts the newest deliveries that were queued while the client was disconnected and are all unfinished. The session's record
-	// stores the field next minus this count, and Load adds the deliveries that it finds. So queuing for a disconnected session changes
-	// only the record of a block of deliveries, and not the session's record.
+	offered uint64 // deliveries with lower numbers may have been sent; all others have not
+	// implied counts the newest deliveries that were queued while the client was disconnected and are all unfinished. The session's stored
+	// record has next minus implied, and Load restores next by counting the stored deliveries. So queuing a message for a disconnected session
+	// rewrites only one block of deliveries on disk, and not the session's record.
 	implied uint64
 
 	blocks   []*block                   // by ascending numbers
@@ -80,7 +80,7 @@ func (m *Machine) addDelivery(b *block, number uint64, p pending) {
 	m.addUse(&p)
 }
 
-// complete removes the delivery with the given number, if there is one. The caller compacts the queue.
+// complete removes the delivery with the given number, if there is one. The caller must then call compact.
 func (m *Machine) complete(q *queue, number uint64) {
 	if b, i := q.find(number); b != nil {
 		m.completeAt(b, i)
@@ -234,8 +234,7 @@ func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
 // The state machine lets a delivery expire only if it was never offered to a connection. An offered delivery may already have been sent,
 // and only the connection's node knows whether it was.
 
-// offer records that all queued deliveries may be sent from now on, and returns the lowest number that was not offered
-// before.
+// offer records that all queued deliveries may be sent from now on, and returns the lowest number that was not offered before.
 func (q *queue) offer() uint64 {
 	for _, b := range q.expiring {
 		b.watched = 0
@@ -245,8 +244,7 @@ func (q *queue) offer() uint64 {
 	return first
 }
 
-// withdraw records that deliveries from this number on were not sent after all. They may therefore expire, and are sent
-// without DUP.
+// withdraw records that deliveries from this number on were not sent after all. They may therefore expire, and are sent without DUP.
 func (q *queue) withdraw(unsent uint64) {
 	if unsent >= q.offered {
 		return
@@ -279,7 +277,7 @@ func (m *Machine) expireQueue(s *session) {
 	q.compact()
 }
 
-// deadline returns when a delivery expires, if it can.
+// deadline returns when the block's delivery i expires. Ok is false if it has no expiry or may already have been sent.
 func (b *block) deadline(i int) (at int64, ok bool) {
 	body := b.list[i].body
 	if !body.message.HasExpiry || b.number(i) < b.session.queue.offered {

@@ -55,7 +55,7 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 		}
 		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
 		waiting := max(s.queue.replayed, len(res.Effects)-first)
-		mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes // cursors can exceed the limit
+		mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes // replays can exceed this limit
 		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, mayReplay, &left, res)
 	}
 	if last := s.lastCursor(); last != nil && last.index == m.index {

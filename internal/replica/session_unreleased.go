@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// page holds those packet identifiers of a session that wait for PUBREL and lie in one range of 256 identifiers.
+// page holds a session's packet identifiers that wait for PUBREL (QoS 2), within one range of 256 identifiers.
 type page struct {
 	recordState
 	session *session
@@ -91,7 +91,7 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 	return Applied
 }
 
-// forgetPage removes an empty page. A map never shrinks, so it is copied when few pages are left.
+// forgetPage removes an empty page. A Go map never frees memory, so the map is copied when few pages are left.
 func (s *session) forgetPage(p *page) {
 	if delete(s.unreleased, p.number); len(s.unreleased) == 2*freePages {
 		s.unreleased = maps.Collect(maps.All(s.unreleased))

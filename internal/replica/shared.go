@@ -13,8 +13,8 @@ type groups struct {
 	byName  map[string]*group // by $share/group/filter
 	filters topic.Trie[*group, struct{}]
 
-	// reassigning is the account whose deliveries reassignShared is moving. A move between two sessions of that account does not raise its
-	// usage, so its share is not checked.
+	// reassigning is the account whose deliveries reassignShared is moving. A move between two sessions of that account does not raise the
+	// account's usage, so the account's share of the limits is not checked.
 	reassigning *account
 }
 
@@ -72,7 +72,7 @@ func (all *groups) eachMembership(s *session, f func(*group, *storedSubscription
 	}
 }
 
-// leave ends a membership.
+// leave removes a subscription from its group, and removes the group if that was its last member.
 func (all *groups) leave(h *storedSubscription) {
 	g := all.byName[h.filter]
 	index, _ := searchJoined(g.members, h.joined)
@@ -144,7 +144,7 @@ func (m *Machine) ability(to *storedSubscription, b *body) int {
 	}
 }
 
-// sendToGroup sends a message to one member. If all queues are full, the next connected member is disconnected with an Overflow.
+// sendToGroup sends a message to one member. If all members' queues are full, an Overflow effect disconnects the next connected member.
 func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	if to := m.choose(g, b, waiting); to != nil {
 		m.sendToMember(g, to, b, res)
@@ -177,9 +177,9 @@ func (s *session) shares() bool {
 	return len(s.queue.fromGroups()) > 0
 }
 
-// reassignShared moves the QoS 1 deliveries from shared subscriptions of a disconnected session to other members: to connected
-// ones or, if the session ends, to any. Deliveries at QoS 2 stay with the session [MQTT-4.8.2-4] and are discarded when
-// it ends [MQTT-4.8.2-5].
+// reassignShared moves a disconnected session's QoS 1 deliveries from shared subscriptions to other members. Only connected members get
+// them, unless the session is ending. Deliveries at QoS 2 stay with the session [MQTT-4.8.2-4] and are discarded when it ends
+// [MQTT-4.8.2-5].
 func (m *Machine) reassignShared(s *session, res *Result) {
 	m.expireQueue(s)
 	least, ends := able, s.expiry == 0

@@ -36,7 +36,7 @@ func (l *loader) tree() record {
 func (m *Machine) Enter(id event.ID) { m.tree.event = id }
 
 // Tree returns the right edge of the tree over the stream: the hashes that are needed to add leaves and to compute the root. Its last leaf
-// is that of Index.
+// belongs to the last applied transaction.
 func (m *Machine) Tree() merkle.Edge { return *m.tree.Edge() }
 
 // TreeHead returns the index range and root hash of the tree over the stream.
@@ -47,7 +47,7 @@ const keptItems = 64
 
 // add adds the leaf of a transaction.
 func (t *tree) add(res *Result) {
-	if res.salt == (leaf.Salt{}) { // a sender at a lower level sends no salt; derive one from event ID bytes that clients never see
+	if res.salt == (leaf.Salt{}) { // a sender below level.Queues sends no salt; derive it from event ID bytes that clients never see
 		res.salt = deriveSalt(leaf.Salt(t.event[16:]), res.Index)
 	}
 	res.Entry(&t.entry)
@@ -80,7 +80,7 @@ func (r *Result) Entry(e *leaf.Entry) {
 	if messages < 2 {
 		return
 	}
-	for i := range e.Items { // a receipt shows the salt of its message, so each message needs a salt of its own
+	for i := range e.Items { // a receipt reveals the salt (see saltMark) of its message, so each message needs its own salt
 		if it := &e.Items[i]; it.Kind == leaf.Message {
 			it.Salt = deriveSalt(r.salt, uint64(it.Number))
 		}

@@ -111,7 +111,7 @@ func (m *Machine) ViewQueue(client string) iter.Seq[*Delivery] {
 	}
 }
 
-// RetainedFrom returns the first retained message, in topic order, whose topic has the prefix and does not sort before from.
+// RetainedFrom returns the first retained message, in topic order, whose topic has the prefix and is not less than the argument from.
 func (m *Machine) RetainedFrom(prefix, from string) (r Retained, ok bool) {
 	if e, found := m.retained.topics.From(max(prefix, from)); found && strings.HasPrefix(e.Message.Topic, prefix) {
 		return e.Retained, true

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// What users call a queue ($queue/name/filter) is a workQueue here, since each session has a queue too. Its messages are jobs, and its
-// members are workers. A job stays in its queue until a worker has acknowledged it.
+// A queue that clients join with $queue/name/filter is called a workQueue here, because each session has a queue too. Its messages are
+// called jobs, and its members workers. A job stays in its queue until a worker has acknowledged it.
 
 // QueueSettings are the settings of a work queue. In a command, a zero field keeps the current value, or gives a new queue the default.
 type QueueSettings struct {
@@ -54,7 +54,7 @@ type work struct {
 
 	bytes int64 // size of all jobs, as counted towards Limits.QueuedBytes
 
-	matched []*workQueue // empty between messages
+	matched []*workQueue // buffer for the queues that match a message; empty between messages
 	due     []*lane      // the lanes that assignJobs has to examine; empty between transactions
 }
 
@@ -108,7 +108,8 @@ func (q *workQueue) members() int    { return len(q.live.workers) + len(q.dead.w
 // Before implements container.Item. The order of equal times does not matter.
 func (q *workQueue) Before(other *workQueue) bool { return q.ends() < other.ends() }
 
-// lane returns the lane with the name, or nil.
+// lane returns a queue's jobs by the queue's name, or its dead letters if the name ends with topic.DeadSuffix. It returns nil if there is
+// no queue.
 func (w *work) lane(name string) *lane {
 	name, dead := strings.CutSuffix(name, topic.DeadSuffix)
 	if q := w.byName[name]; q != nil {
@@ -157,7 +158,7 @@ func (m *Machine) removeQueue(q *workQueue, why loss.Reason) {
 	m.changes.drop(q)
 }
 
-// expireWork removes the waiting jobs and the idle queues whose time is over.
+// expireWork removes the waiting jobs and the queues without members that have expired.
 func (m *Machine) expireWork() {
 	w := &m.work
 	for len(w.expiring) > 0 && w.expiring[0].at <= m.time {

@@ -33,8 +33,8 @@ func (*SetQueue) connection() uint64    { return 0 }
 func (*RemoveQueue) connection() uint64 { return 0 }
 
 func (c *SetQueue) apply(m *Machine) Outcome {
-	// Each of the operator's queues has its own account. With one account for all, a user who fills one queue would take the room of the
-	// others.
+	// Each queue that an operator creates is charged to its own account. With one account for all of them, a user who fills one queue would
+	// use up the share of the others.
 	q, operator := m.work.byName[c.Name], m.accounts.pin(Holder{OperatorHolder, c.Name})
 	defer m.accounts.unpin(operator)
 	switch {
@@ -47,14 +47,14 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 	case c.Filter != "" && c.Filter != q.filter:
 		return Stale
 	}
-	// A queue that refuses publishers when full is charged to the operator's account. Otherwise its creator could stop all publishers by
-	// using up its own share.
+	// A queue that refuses publishers when full is charged to the operator's account. Otherwise its creator could stop all publishers by using
+	// up its own share.
 	if q.account != operator && (c.AtLimit == RefuseNew || q.account.Kind == UnknownHolder && m.level >= level.Shares) {
 		m.chargeQueue(q, -1)
 		q.account = operator
 		m.chargeQueue(q, 1)
 	}
-	removeFromHeap(&m.work.idle, q.heapIndex) // before Expiry changes its order in the heap
+	removeFromHeap(&m.work.idle, q.heapIndex) // remove it first, since changing Expiry would break the heap's order
 	q.QueueSettings = c.Settings.or(q.QueueSettings)
 	m.setPolicy(q, c.AtLimit)
 	m.watchIdle(q, m.time)
@@ -92,7 +92,7 @@ func (c *RemoveQueue) Append(dst []byte) []byte {
 	return appendString(append(dst, kindRemoveQueue), c.Name)
 }
 
-// append appends the terms as a prefix of a Subscribe's encoding. It appends nothing if t is nil.
+// append appends t as a prefix of a Subscribe's encoding. It appends nothing if t is nil.
 func (t *QueueTerms) append(dst []byte) []byte {
 	if t == nil {
 		return dst

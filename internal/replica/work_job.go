@@ -45,7 +45,7 @@ func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, str
 		return
 	}
 	slices.SortFunc(w.matched, func(a, b *workQueue) int { return strings.Compare(a.live.name, b.live.name) })
-	e.Message = e.Message.Keep() // local sessions share the copy
+	e.Message = e.Message.Keep() // the Deliver effect and the queues share one copy
 	b := m.newBody(e.Message, m.time, m.position())
 	for _, q := range w.matched {
 		m.offerJob(&q.live, b)
@@ -59,7 +59,7 @@ func (m *Machine) offerJob(l *lane, b *body) {
 	q := l.queue
 	m.changes.touch(q)
 	var over excess
-	if l == &q.live { // a dead letter takes the room of the job that it was, so its share is not checked
+	if l == &q.live { // a dead letter replaces a job that was just removed, so the account's share is not checked again
 		over = m.exceedsJobs(q.account, b, 1, jobOverhead)
 	}
 	switch full := q.policy == DropNew && !l.hasRoom(b.message.size()); {
@@ -93,7 +93,7 @@ func (m *Machine) dropJob(q *workQueue, why loss.Reason) {
 	m.lose(why, owner, 1)
 }
 
-// newJob returns a job, which the caller passes to queueJob or giveJob.
+// newJob creates and counts a job. The caller must pass it to queueJob or giveJob.
 func (m *Machine) newJob(l *lane, serial uint64, b *body) *job {
 	j := &job{lane: l, serial: serial, body: b}
 	if b.message.HasExpiry {
@@ -218,8 +218,8 @@ func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
 }
 
 // failOldestJobs counts the end of a connection as a failure of its oldest job from each queue, if that job was sent (its delivery number
-// is below the argument unsent). The other jobs were probably only prefetched. They must not become dead letters just because the oldest
-// job crashes every client.
+// is below the argument unsent). The client probably had not started on the other jobs. They must not become dead letters just because the
+// oldest job crashes every client.
 func (m *Machine) failOldestJobs(s *session, unsent uint64) {
 	if s.work == nil {
 		return

@@ -23,7 +23,7 @@ func (l *loader) workQueue() record {
 	d, m := &l.decoder, l.machine
 	holder, c := l.holder(), d.setQueue()
 	l.check(len(m.work.byName) < m.limits.WorkQueues, "too many queues")
-	if !l.check(m.level >= level.Queues && c.Filter != "" && m.work.byName[c.Name] == nil, "a queue that cannot be") {
+	if !l.check(m.level >= level.Queues && c.Filter != "" && m.work.byName[c.Name] == nil, "invalid or duplicate queue") {
 		return nil
 	}
 	q := m.addQueue(c.Name, c.Filter, c.Settings, m.accounts.of(holder))
@@ -56,7 +56,7 @@ func (l *loader) worker() record {
 	id, flags := d.uint32(), d.flags(workerEnd)
 	w.subscriptionOptions = subscriptionOptions{id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0}
 	if !l.check(w.window > 0 && id <= maxSubscriptionID, "options of a queue's member") ||
-		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0, "a member that its queue cannot have") {
+		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0, "member is inconsistent with its queue") {
 		return nil
 	}
 	l.machine.addWorker(w)
@@ -96,14 +96,14 @@ func (l *loader) job() record {
 	return j
 }
 
-// lane reads the name of a lane and returns it, or nil if there is none.
+// lane reads a name and returns that queue's lane (its jobs, or its dead letters), or nil if there is none.
 func (l *loader) lane() *lane {
 	found := l.machine.work.lane(l.decoder.laneName())
 	l.check(found != nil, "no such queue")
 	return found
 }
 
-// workQueue passes all records of a work queue to f.
+// workQueue passes all records of a work queue to the callback of EachRecord.
 func (w *walk) workQueue(q *workQueue) {
 	w.emit(q)
 	for _, l := range q.lanes() {

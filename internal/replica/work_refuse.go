@@ -11,7 +11,7 @@ import (
 //
 // Only operators can make a queue refuse. Otherwise the permission to subscribe would be enough to stop all publishers.
 
-// QueuePolicy says what a full work queue does with a new message. In a command, zero keeps the current policy, at first DropNew.
+// QueuePolicy says what a full work queue does with a new message. In a command, zero keeps the current policy; the default is DropNew.
 type QueuePolicy byte
 
 // The policies.
@@ -31,7 +31,7 @@ func (p QueuePolicy) String() string {
 	return "drop"
 }
 
-// filtersOf returns the trie that has the queue's filter.
+// filtersOf returns the trie that holds the queue's filter. There is one trie for each policy.
 func (w *work) filtersOf(q *workQueue) *topic.Trie[*workQueue, struct{}] {
 	if q.policy == RefuseNew {
 		return &w.refusing
@@ -61,7 +61,7 @@ func (d *decoder) policy() QueuePolicy {
 	return p
 }
 
-// full reports whether the lane has no room for another job of its average size.
+// full reports whether the lane (a queue's jobs, or its dead letters) has no room for another message of its average size.
 func (l *lane) full() bool { return l.jobs > 0 && !l.hasRoom(l.bytes/l.jobs) }
 
 // updateRefusing records whether a queue is full and refuses publishers.

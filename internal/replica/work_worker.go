@@ -12,8 +12,8 @@ type worker struct {
 	subscriptionOptions
 	lane     *lane
 	session  *session
-	window   uint16 // see QueueTerms
-	servedAt uint64 // the queue's serial at the time when the worker joined or last got a job
+	window   uint16 // maximum number of unacknowledged messages on the connection
+	servedAt uint64 // the queue's counter serial when the worker joined or last got a job; the lowest is served next
 }
 
 // workerCost is the size of a worker that counts towards Limits.SubscriptionBytes.
@@ -83,7 +83,7 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 	return mqtt.ReasonCode(w.qos)
 }
 
-// workerOf returns the membership that $queue/name or $queue/name/filter names, or nil.
+// workerOf returns the session's membership in the queue that is given as $queue/name or $queue/name/filter, or nil.
 func (m *Machine) workerOf(s *session, subscribed string) *worker {
 	if s == nil || s.work == nil {
 		return nil

@@ -19,7 +19,7 @@ const (
 	flagsEnd   = 1 << 7
 )
 
-// The byte after a message's envelope (see appendEnvelope) says whether the content follows in full or only as a hash.
+// The byte after a message's metadata (see appendEnvelope) says whether the content follows in full or only as a hash.
 const (
 	formWhole = iota
 	formErased
@@ -48,7 +48,7 @@ func (e *Entry) appendStamp(dst []byte, count uint64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Gaps)), count)
 }
 
-// appendEnvelope appends the part of an item that cannot be erased.
+// appendEnvelope appends an item's metadata, such as client ID and topic. This is the part of an item that cannot be erased.
 func (it *Item) appendEnvelope(dst []byte) []byte {
 	flags := byte(it.Kind) | it.QoS<<qosShift
 	if it.Retain {
@@ -150,7 +150,7 @@ func (d *decoder) item(it *Item) {
 
 func (d *decoder) fill(b []byte) { copy(b, d.Fixed(len(b))) }
 
-// block returns nil for an empty block.
+// block reads bytes that are preceded by their length. It returns nil if the length is 0.
 func (d *decoder) block() []byte {
 	if b := d.Block(math.MaxInt32); len(b) > 0 {
 		return b

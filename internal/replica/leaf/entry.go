@@ -1,5 +1,5 @@
-// Package leaf defines what is kept of each index of the ordered stream, how it is encoded, and how it is hashed into a leaf of
-// the stream's Merkle tree. Members sign these hashes, so a change needs a new machine level. docs/receipts.md has the format.
+// Package leaf defines the entry that is stored for each index of the ordered stream, its encoding, and its hash, which is a leaf of the
+// stream's Merkle tree. Members sign these hashes, so changing the format needs a new machine level. docs/receipts.md has the format.
 package leaf
 
 import "github.com/foxmq/foxmq/internal/util/merkle"
@@ -7,7 +7,7 @@ import "github.com/foxmq/foxmq/internal/util/merkle"
 // Entry records what happened at one index of the stream. The index is not stored, since it follows from the position in the tree.
 type Entry struct {
 	Time  int64   // consensus time, ns since 1970
-	Gaps  int64   // total length of the cluster's long pauses: the part of Time that does not count for expiry
+	Gaps  int64   // total length of the cluster's long outages so far, in ns; this time does not count towards message expiry
 	Event [8]byte // start of the ID of the event that carried the transaction
 	Items []Item  // in the order in which they happened
 }
@@ -15,7 +15,7 @@ type Entry struct {
 // Kind is the kind of an Item.
 type Kind uint8
 
-// Kinds of items. All but Message are client events, named after the state machine's effects.
+// Kinds of items. All but Message record the start or end of a connection, and are named after the effects of package replica.
 const (
 	Message Kind = iota + 1
 	Connected
@@ -24,7 +24,7 @@ const (
 	Dismissed
 )
 
-// Salt is hashed with a message, so that a short payload cannot be guessed from its hash.
+// Salt is random bytes that are hashed with a message, so that a short payload cannot be guessed from its hash.
 type Salt = [16]byte
 
 // Item is a published message or a client event.
@@ -59,7 +59,7 @@ type Head struct {
 	Root        merkle.Hash
 }
 
-// HeadOf returns the head of a tree whose last leaf is that of the index.
+// HeadOf returns the head of a tree. The argument index is the stream index of the tree's last leaf.
 func HeadOf(tree *merkle.Edge, index uint64) Head {
 	if tree.Size == 0 {
 		return Head{}

@@ -20,7 +20,7 @@ type Hasher struct {
 func (h *Hasher) Leaf(e *Entry) merkle.Hash { return sha256.Sum256(h.leafData(e)) }
 
 // leafData returns the bytes that Leaf hashes; they are valid until the next call. A single item is included directly, which saves a hash
-// for nearly every message. Several items form a tree of their own, so that the proof for one stays short and does not show the others.
+// for nearly every message. Several items form their own Merkle tree, so that the proof for one item is short and hides the others.
 func (h *Hasher) leafData(e *Entry) []byte {
 	if len(e.Items) > 1 {
 		var items merkle.Edge
@@ -102,7 +102,7 @@ func (it *Item) short() bool {
 	return it.Kind == Message && !it.Erased && len(it.Properties)+len(it.Payload) <= copied
 }
 
-// appendContentHead appends what is hashed before a message's properties and payload.
+// appendContentHead appends the bytes that are hashed before a message's properties and payload: the salt and the properties' length.
 func (it *Item) appendContentHead(dst []byte) []byte {
 	return binary.AppendUvarint(append(dst, it.Salt[:]...), uint64(len(it.Properties)))
 }
@@ -142,7 +142,7 @@ const batchEntries = 64
 //
 // A Tree must be used by one goroutine at a time.
 type Tree struct {
-	edge     merkle.Edge  // the tree's edge before the current batch
+	edge     merkle.Edge  // the tree without the current batch; see the method Edge
 	leaves   merkle.Batch // the hash input of each entry in the batch
 	contents merkle.Batch // the hash input of each short message in the batch
 	holes    []int        // the offsets in leaves where the hashes of those messages go

@@ -13,7 +13,7 @@ const (
 	Client = "client"
 	Group  = "shared subscription"
 	Bridge = "bridge"
-	Pool   = "pool" // a limited resource, of which a request would have exceeded a user's share or quota
+	Pool   = "pool" // a limited resource; the owner of requests that were refused because of a user's share or quota
 )
 
 // Owner identifies the recipient of dropped messages, or the sender if there is no recipient. Clients choose these names, so they must be
@@ -42,10 +42,10 @@ type Drop struct {
 // Bounds of a Ledger.
 const (
 	MaxOwners = 16  // owners that are listed for each reason
-	maxName   = 128 // characters of a name
+	maxName   = 128 // characters to which a longer name is cut
 )
 
-// Total is what a node has counted for one reason since it started.
+// Total is a node's count of the messages that were dropped for one reason since the node started.
 type Total struct {
 	Reason string    `json:"reason"`
 	Count  uint64    `json:"count" jsonschema:"messages of all owners, listed or not"`
@@ -53,7 +53,7 @@ type Total struct {
 	Owners []Tally   `json:"owners,omitzero" jsonschema:"the latest owners, the last one first"`
 }
 
-// Tally is one owner's part of a Total. Its count restarts if other owners have displaced it from the list, which holds at most MaxOwners.
+// Tally is one owner's part of a Total. A Total lists only the latest MaxOwners owners; an owner that drops out loses its count.
 type Tally struct {
 	Owner
 	Count uint64    `json:"count"`

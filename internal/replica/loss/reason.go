@@ -1,6 +1,6 @@
 // Package loss names the reasons for which FoxMQ drops a message that it has acknowledged, and counts such messages.
 //
-// Code that drops a message reports a [Drop], and the node's [Ledger] adds these up. Status, pages, log and alerts all read the ledger.
+// Code that drops a message reports a [Drop], and the node's [Ledger] adds these up. Status, web pages, log and alerts all read the ledger.
 //
 // Every node applies the same stream, so every node counts the drops of queues, persistent sessions, shared subscriptions and bridges. A
 // drop on a connection is counted only by the node that has the connection. The counts of several nodes must therefore not be added up.
@@ -45,10 +45,10 @@ const (
 type Description struct {
 	Name    string // in JSON, metrics and logs
 	Fault   bool   // the loss was not intended by a client or operator, so it causes a warning
-	Refusal bool   // the count is of refused requests; nothing was lost, since the clients were told
-	AtMost  bool   // the count is of stream indexes, which is an upper bound on the messages
+	Refusal bool   // the count is of refused requests; nothing was lost, since the clients got an error
+	AtMost  bool   // the count is of stream indexes, not of messages, so it is only an upper bound
 	Cause   string // a sentence that says what happened
-	Remedy  string // a sentence that says what prevents it
+	Remedy  string // a sentence that says how to prevent it
 }
 
 var descriptions = [...]Description{
