@@ -157,7 +157,7 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)
 	}
-	for key, original := range mqtt.UserProperties(properties).All() { // the bridge puts its properties first, so the first match is the bridge's
+	for key, original := range mqtt.UserProperties(properties).All() { // the first match was added by the bridge, not the publisher
 		if key == replica.RefusedFrom {
 			return c.rights.MayReceive(c.user, c.id, original)
 		}

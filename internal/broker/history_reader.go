@@ -20,8 +20,8 @@ import (
 const (
 	// refreshInterval is how often a waiting historyReader checks whether the subscriptions have changed.
 	refreshInterval = 250 * time.Millisecond
-	// unsubscribeGrace applies when a resumed persistent session needs a part of the history that is gone. The client has this much time to
-	// unsubscribe before it is disconnected again.
+	// A resumed persistent session may need a part of the history that is gone. Its client then has unsubscribeGrace to unsubscribe, and is
+	// disconnected if it does not.
 	unsubscribeGrace = 2 * time.Second
 	// scanBytes is how much history one scan reads. joinBytes limits the last scan before the switch to live messages.
 	scanBytes = 24 << 10
@@ -37,26 +37,26 @@ type historyReader struct {
 	store   *history.Store
 	reading replica.Reading // the subscriptions for which batch was read
 	version uint64          // the state machine's version number of a persistent session's subscriptions
-	begun   bool            // no subscription starts in the future
+	begun   bool            // every subscription's start position has been reached by the stream
 	now     int64           // the current consensus time, for the expiry of messages
 
 	reader     *history.Reader // nil if the next call of step must open a new reader
 	passed     int64           // consensus time of the last index that was scanned
-	oldest     uint64          // the start index for subscriptions that ask for the oldest message
+	oldest     uint64          // where subscriptions that ask for the oldest available message begin
 	batch      []replica.Past  // messages that were read and not delivered yet
 	bytes      int             // size of batch
 	batchLimit int             // the most bytes that are delivered at once
 	failed     error           // the error that stopped reading; it is reported after batch is delivered
 	lag        throttle.Lag
 	held       int // bytes charged to the node's memory limit for history readers (PoolHistoryBytes)
-	wants      int // bytes of PoolHistoryBytes to wait for, after a batch was dropped for lack of room
+	wants      int // bytes of PoolHistoryBytes to wait for before reading again a batch that did not fit
 
 	recalled time.Time     // when the last Recall, the command that queues old messages for a persistent session, was submitted
 	ordered  chan int      // capacity 1: receives the number of messages that an applied Recall has sent
 	pause    time.Duration // the pause after a Recall that did not send all its messages
 }
 
-// startHistoryReader starts the client's history reader unless it is running already. It is called on the apply goroutine.
+// startHistoryReader starts the client's history reader unless it is running. Call it on the goroutine that applies ordered commands.
 func (c *client) startHistoryReader() {
 	if !c.routes.readsHistory {
 		c.routes.readsHistory = true
@@ -94,9 +94,9 @@ func (h *historyReader) run() {
 	}
 }
 
-// hold sets how many bytes the reader takes from PoolHistoryBytes, and reports whether its user's share allows that. A small batch is not
-// counted, so it never waits; there is one for each history reader, and PoolReaders limits the readers. A batch that is larger than a
-// user's largest possible share counts only as much as that share.
+// hold sets how many bytes of the memory pool PoolHistoryBytes this reader is charged for, and reports whether its user's share allows
+// that. A small batch is free and never waits; that memory is bounded, since each reader has one batch and PoolReaders limits the readers.
+// The charge is capped at the largest share that a user can have (7/8 of the pool), so that even a huge batch can be delivered.
 func (h *historyReader) hold(bytes int) bool {
 	c := h.client
 	if bytes <= largeMessage {
@@ -113,8 +113,8 @@ func (h *historyReader) hold(bytes int) bool {
 	return true
 }
 
-// awaitRoom waits until the client's queue is empty and PoolHistoryBytes has room for h.wants. If the last batch counts in that pool, it
-// also waits until the batch is written to the connection. It returns false if the connection has ended.
+// awaitRoom waits until the client's queue is empty and PoolHistoryBytes has room for h.wants bytes. If the last batch was charged to that
+// pool, it also waits until the batch is written to the connection. It returns false if the connection has ended.
 func (h *historyReader) awaitRoom() bool {
 	c := h.client
 	for c.ctx.Err() == nil {
@@ -130,7 +130,7 @@ func (h *historyReader) awaitRoom() bool {
 	return false
 }
 
-// dropBatch drops what was read ahead.
+// dropBatch discards the messages that were read but not delivered yet. They are read again later.
 func (h *historyReader) dropBatch() {
 	h.reader, h.passed, h.batch, h.bytes, h.failed = nil, 0, nil, 0, nil
 }
@@ -221,7 +221,7 @@ func (h *historyReader) read() {
 	}
 }
 
-// anchored reports whether every subscription has a start index. A subscription to the oldest message has none at first.
+// anchored reports whether every subscription has a start index. One that asks for the oldest available message has none at first.
 func (h *historyReader) anchored() bool {
 	return !slices.ContainsFunc(h.reading, func(b replica.Behind) bool { return b.From.Index == 0 })
 }
@@ -231,7 +231,7 @@ func (h *historyReader) fail(err error) {
 	h.failed = errors.New("this node cannot read its history")
 }
 
-// scan adds the next messages that the client gets to the batch.
+// scan reads the next part of the history, and adds the messages for this client to the batch.
 func (h *historyReader) scan() {
 	var envelope replica.Message
 	err := h.reader.Scan(func(index uint64, e *leaf.Entry) {
@@ -252,7 +252,7 @@ func (h *historyReader) scan() {
 			case !item.Erased:
 				p.Message = history.Message(item)
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
-			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // not erased, but left out by earlier settings
+			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // not erased on request: older settings did not store it
 				h.failed = &history.GapError{From: index, Next: index + 1}
 			}
 		}

@@ -18,7 +18,7 @@ import (
 
 // User properties for reading the history (docs/history.md).
 const (
-	fromProperty  = "foxmq-from"  // in SUBSCRIBE it says where to begin; SUBACK repeats it
+	fromProperty  = "foxmq-from"  // in SUBSCRIBE: where to begin reading; SUBACK repeats it
 	firstProperty = "foxmq-first" // in a refusal: the first index after the gap in the history
 )
 
@@ -51,7 +51,7 @@ func startAt(at time.Time) replica.Start {
 	return replica.Start{Index: 1, Time: max(0, int64(at.Sub(time.Unix(0, 0))))} // Sub cannot overflow: it returns the largest Duration
 }
 
-// wantHistory handles the fromProperty of a SUBSCRIBE, if it has one. It may refuse subscriptions that were granted so far.
+// wantHistory handles the user property foxmq-from of a SUBSCRIBE, if it has one. It may refuse subscriptions that passed earlier checks.
 func (q *request) wantHistory(p *mqtt.Subscribe) {
 	text, seen, found := "", "", false
 	for name, value := range p.UserProperties.All() {
@@ -117,8 +117,8 @@ func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure er
 	return failure
 }
 
-// checkHistoryStart returns an error if the client cannot begin to read at the position in the argument from, as far as that is known
-// within startCheckTimeout. The argument seen is the user property foxmq-time that the client sent with the position, or "".
+// checkHistoryStart returns an error if the history cannot be read from the given position. If that is still unknown after
+// startCheckTimeout, it returns nil. The argument seen is the user property foxmq-time that the client sent with the position, or "".
 func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	store := c.broker.config.History
 	switch {
@@ -143,8 +143,8 @@ func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	return nil
 }
 
-// followRestore handles a cluster that was restored from a backup, and so uses old indexes again for new messages. If that happened after
-// the client learned its position, the position is replaced by a start time, or the client would miss messages.
+// followRestore handles a cluster that was restored from a backup, and so reuses old indexes for new messages. If the restore happened
+// after the client learned its position, the client would miss messages, so the position is replaced by a start time just after seen.
 func followRestore(store *history.Store, from *replica.Start, seen string) error {
 	at, err := time.Parse(time.RFC3339Nano, seen)
 	if err != nil || from.Index < 2 {
@@ -154,7 +154,7 @@ func followRestore(store *history.Store, from *replica.Start, seen string) error
 	switch before, err := store.Entry(min(from.Index-1, last)); {
 	case err == nil && orderTime(before.Time).After(at):
 		*from = startAt(at.Add(time.Nanosecond))
-	case from.Index-1 > last: // without a quorum, the node cannot tell whether it lags or was restored
+	case from.Index-1 > last: // the position is ahead of this node, which cannot tell whether it lags or was restored
 		return errLagging
 	}
 	return nil

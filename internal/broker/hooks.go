@@ -35,9 +35,8 @@ type Hooks struct {
 	// called at UNSUBSCRIBE to translate the filter, so for one client it must always rewrite a filter in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *mqtt.Subscription) error
 
-	// The next three hooks only observe. For each client they are called one after the other, some time after the event. The last argument
-	// of Disconnected, why, is nil after a DISCONNECT from the client, and an *mqtt.Error with the reason code if the broker closed the
-	// connection.
+	// The next three hooks only observe. For each client they are called one at a time, some time after the event. The argument why of
+	// Disconnected is nil if the client sent DISCONNECT, and an *mqtt.Error with the reason code if the broker closed the connection.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m Delivered)
@@ -180,8 +179,8 @@ func (c *client) callSubscribeHook(s *mqtt.Subscription) error {
 	return nil
 }
 
-// refusalOf returns the reason code for a hook's error: the error's own code if the list answers has it, and otherwise 0x83. If the hook
-// itself has failed (errHook), it returns that error, which must end the connection.
+// refusalOf returns the reason code for a hook's error: the error's own code if it is among the allowed answers, and otherwise 0x83. If the
+// hook itself has failed (errHook), refusalOf returns that error, which must end the connection.
 func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	if errors.Is(err, errHook) {
 		return 0, err
@@ -192,7 +191,7 @@ func refusalOf(err error, answers []mqtt.ReasonCode) (mqtt.ReasonCode, error) {
 	return mqtt.ImplementationSpecificError, nil
 }
 
-// These are the reason codes with which a hook may refuse. Those for publishes are valid in PUBACK, PUBREC and CONNACK.
+// These are the reason codes with which a hook may refuse. The codes for publishes are valid in PUBACK, PUBREC and CONNACK.
 var (
 	publishRefusals = []mqtt.ReasonCode{
 		mqtt.UnspecifiedError, mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.QuotaExceeded, mqtt.PayloadFormatInvalid,
@@ -203,15 +202,15 @@ var (
 // errHook ends the connection of a client whose hook failed.
 var errHook = hookcall.ErrFailed
 
-// callHook calls a hook on the client's reader goroutine, which keeps its turn to handle packets unless the hook is slow; see
-// hookcall.Call.Run.
+// callHook calls a hook on the goroutine that reads the client's packets. Only a few such goroutines may handle packets at a time; if the
+// hook is slow, another one is allowed to run meanwhile. See hookcall.Call.Run.
 func (c *client) callHook(f func(context.Context) error) error {
 	if c.input.call == nil {
 		c.input.call = c.newCall(c.broker.config.Hooks.Timeout)
 	}
 	err := c.input.call.Run(f)
 	if c.input.call.Used() {
-		c.input.call = nil // the hook may have kept its context
+		c.input.call = nil // the Call is also the hook's context, which the hook may still hold, so it cannot be reused
 	}
 	return err
 }

@@ -15,11 +15,11 @@ import (
 // maxPendingEvents is how many calls of the Delivered hook may be pending before sending to the client pauses.
 const maxPendingEvents = 1024
 
-// event calls a hook that only observes.
+// event is one pending call of a hook that only observes.
 type event func(ctx context.Context, h *Hooks, c *ClientInfo)
 
-// observer calls the hooks that only observe a client, on a goroutine that runs while there are events. Only the goroutine that writes to
-// the same client ever waits for the observer. A nil observer does nothing.
+// observer calls the hooks that only observe a client, on a goroutine that runs while there are events. A slow hook delays only the
+// goroutine that writes to the same client. A nil observer does nothing.
 //
 // Concurrency: safe for use by many goroutines.
 type observer struct {

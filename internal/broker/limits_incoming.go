@@ -8,18 +8,18 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// This file charges users for PoolIncomingBytes: the memory for long packets that are being received, and for commands that wait in a
-// client's backlog because the stream is full.
+// This file counts the memory for incoming data against each user's share of PoolIncomingBytes. That covers long packets that are being
+// received, and commands that wait in a client's backlog because the stream is full.
 
-// incomingWait is how long a packet waits for room. It is limited because a waiting reader does not notice that its client has
-// gone.
+// incomingWait is how long a packet waits for room in the pool. The wait is limited because the connection is not read meanwhile, so the
+// broker does not notice if the client has gone.
 const incomingWait = 30 * time.Second
 
 var errNoRoomToReceive = benignError{&mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of the memory for long packets"}}
 
 // CountPacket charges the user for a packet that is being received and has grown to the given size. While less than a quarter of the pool
-// is used, only the size so far is charged, so that a client cannot reserve much memory by sending a few bytes. When the pool is fuller,
-// the reader waits for room for a packet of the maximum size, so that partly received packets cannot all wait for each other.
+// is used, only the size so far is charged, so that a client cannot reserve much memory by sending a few bytes. When the pool is fuller, it
+// waits for room for a packet of the maximum size; otherwise partly received packets could fill the pool and none could be completed.
 func (c *client) CountPacket(bytes int) error {
 	b, held := c.broker, int(c.input.packet)
 	if bytes = min(bytes, c.initialLimits.MaxPacketSize); bytes <= max(held, netio.FreeBytes) {
@@ -35,7 +35,7 @@ func (c *client) CountPacket(bytes int) error {
 	return nil
 }
 
-// awaitIncoming waits until the user's share has room for the bytes, and takes them. The wait does not count for the keep alive.
+// awaitIncoming waits until the user's share has room for the bytes, and takes them. The keep-alive deadline is extended by the wait.
 func (c *client) awaitIncoming(bytes int) error {
 	c.source.Pause()
 	began := time.Now()
@@ -51,7 +51,7 @@ func (c *client) awaitIncoming(bytes int) error {
 	return errNoRoomToReceive
 }
 
-// ReleasePacket returns to the pool what CountPacket has taken, except for the number of bytes in the argument keep.
+// ReleasePacket returns the bytes that CountPacket has charged to the pool, except for the given number of bytes to keep.
 func (c *client) ReleasePacket(keep int32) {
 	if c.input.packet > keep {
 		c.account().Charge(PoolIncomingBytes, int(keep-c.input.packet))
@@ -68,7 +68,7 @@ func (b *backlog) resize(more int) {
 	b.bytes += more
 }
 
-// backlogLimit returns the size of the backlog above which the reader pauses.
+// backlogLimit returns the size of the backlog, in bytes, above which the broker stops reading from the client.
 func (c *client) backlogLimit() int {
 	if c.backlog.exceeds(netio.FreeBytes) && !c.account().HasRoom(PoolIncomingBytes, netio.FreeBytes) {
 		return min(netio.FreeBytes, c.initialLimits.MaxPacketSize)

@@ -63,8 +63,8 @@ func (b *Broker) poolState(p Pool, used int64) share.Pool {
 	return state
 }
 
-// reservedConnections returns how many connections are kept free for other users. They are few, because operators size a node by
-// its limit and expect one user to reach it.
+// reservedConnections returns how many connections are kept free for other users when one user takes all that it can. The number is small,
+// because operators plan with the node's connection limit and expect a single user to be able to come close to it.
 func (b *Broker) reservedConnections(limit int64) int64 {
 	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.IgnoreNames() { // if names are ignored, all clients are one user
 		return 0
@@ -87,14 +87,14 @@ func (c *client) recordShareRefusal(p Pool) {
 	c.broker.Losses().Add(loss.Drop{Reason: loss.ShareRefused, Owner: owner, Count: 1}, time.Now())
 }
 
-// Holding says how much of each pool a user holds on this node.
+// Holding lists how much of each pool a user holds on this node.
 type Holding struct {
 	replica.Holder
 	Held    [Pools]int64
 	fullest float64 // the largest fraction of any pool that the user holds
 }
 
-// Holdings returns the holdings of the users that have clients on this node. Those with the largest fraction of a pool come first.
+// Holdings returns a Holding for each user that has clients on this node. The users that hold the largest fraction of a pool come first.
 func (b *Broker) Holdings() ([]Holding, error) {
 	accounts := b.userQuotas.All()
 	list := make([]Holding, len(accounts))
@@ -153,8 +153,8 @@ func (h *handshake) openQuota() error {
 		c.account().Charge(PoolConnections, 1)
 		return nil
 	}
-	// A client that takes over its own connection counts twice until its CONNECT is ordered. Such clients may use half of the connections
-	// that are reserved for other users, but no more.
+	// A client that reconnects while its old connection is still open counts twice until its CONNECT is ordered. Such clients may use up to
+	// half of the connections that are reserved for other users.
 	limit := b.PoolSize(PoolConnections)
 	if c.account().Take(PoolConnections, 1) || b.conns.replacesOwn(c) && c.account().TakeBelow(PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
 		return nil

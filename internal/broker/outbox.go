@@ -25,9 +25,9 @@ type outbox struct {
 	writing    bool                       // a writer goroutine runs; guarded by mu
 	delayed    bool                       // a report of acknowledgements is scheduled; guarded by mu
 	session    *session.Session[outgoing] // guarded by mu; set before phase becomes connected
-	unsent     uint64                     // the state machine's number of the first unsent message; guarded by mu, set when closing
+	unsent     uint64                     // number of the first delivery that was never sent; set when closing; guarded by mu
 	control    []byte                     // packets other than PUBLISH that wait to be sent; guarded by mu
-	leaving    int                        // bytes that the writer has taken from the queue; guarded by mu
+	leaving    int                        // bytes that the writer has taken from the queue and is writing; guarded by mu
 	lastReport int64                      // when acknowledgements were last reported to the stream; guarded by mu
 	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier; guarded by mu
 
@@ -58,7 +58,7 @@ func (o *outbox) awaitWriter() {
 	}
 }
 
-// firstUnsent returns the number of the first delivery that was never sent, once the connection is being closed.
+// firstUnsent returns the number that the state machine gave to the first delivery that was never sent. It is valid once closing begins.
 func (o *outbox) firstUnsent() uint64 {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -72,8 +72,8 @@ func (o *outbox) reason() mqtt.ReasonCode {
 	return o.closedFor
 }
 
-// awaitChange lets other clients' readers take their turn to handle packets, and waits until the outbox changes. Only the reader calls it,
-// with mu held.
+// awaitChange waits until the outbox changes. Only a few clients' packets are handled at a time, so it first lets another client run. Only
+// the goroutine that reads the client's packets calls it, with mu held.
 func (o *outbox) awaitChange() {
 	o.wakeWriter()
 	o.client.source.Turn.End()
@@ -112,7 +112,7 @@ func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
 	return true
 }
 
-// awaitControl blocks the reader while too many answers are queued.
+// awaitControl blocks while too many control packets are queued for the client, so that no more of its requests are read.
 func (o *outbox) awaitControl() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -139,7 +139,7 @@ func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	return o.phase == connected && empty()
 }
 
-// isEmpty reports whether the client is connected and the writer has taken all of the queue.
+// isEmpty reports whether the client is connected and the writer has taken all messages from the queue.
 func (o *outbox) isEmpty() (empty bool) {
 	o.whileConnected(func() { empty = o.session.Empty() })
 	return empty

@@ -79,7 +79,7 @@ func entry(o outgoing, qos byte, expires int64) session.Entry[outgoing] {
 	return session.Entry[outgoing]{Message: o, QoS: qos, Size: o.size(), Expires: expires}
 }
 
-// size returns how much the message counts in one client's queue. It counts in full even if it is shared.
+// size returns how many bytes the message counts against one client's queue limit. It counts in full even if other queues hold it too.
 func (o *outgoing) size() int {
 	size := messageSize(o.message) + entryOverhead
 	if o.extras != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// The broker reports a client's acknowledgements to the stream in batches: after reportDelay at the latest, or when there are maxUnreported
-// of them (docs/semantics.md, "Sessions").
+// The state machine keeps some messages, such as those of persistent sessions, until it learns that the client has acknowledged them. The
+// broker reports that in batches: after reportDelay, or when maxUnreported acknowledgements wait (docs/semantics.md, "Sessions").
 const reportDelay = 100 * time.Millisecond
 
 var maxUnreported = replica.DefaultLimits.Queue / 4
@@ -22,8 +22,8 @@ type ackReport struct {
 }
 
 // reportDue submits a report of the client's acknowledgements, or schedules one for reportDelay after the last report. It submits at once
-// if something waits for the report, or if so many acknowledgements are unreported that the session's queue in the state machine might
-// overflow. The caller holds mu.
+// if the session marks the report as urgent, or if so many acknowledgements are unreported that the session's queue in the state machine
+// might overflow. The caller holds mu.
 func (o *outbox) reportDue() {
 	done, urgent := o.session.Unreported()
 	if done == 0 && !urgent {
@@ -51,9 +51,9 @@ func (o *outbox) reportAfter(wait time.Duration) {
 	}
 }
 
-// report submits an Ack command with the numbers that the state machine gave to the messages that the client has acknowledged, if any. The
-// caller holds mu and must not block, so the command goes through the client's backlog (commands that another goroutine submits in order),
-// which also keeps it ahead of the connection's End command.
+// report submits an Ack command that lists the messages that the client has acknowledged, if any, by their numbers in the state machine.
+// The caller holds mu and must not block, so the command goes into the client's backlog, from which another goroutine submits commands in
+// order. That also keeps the report ahead of the connection's End command.
 func (o *outbox) report() {
 	c := o.client
 	if done, urgent := o.session.Unreported(); done == 0 && !urgent || c.endedInStream.Load() {

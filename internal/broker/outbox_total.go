@@ -20,30 +20,30 @@ const (
 	sharedFrom = 256
 )
 
-// queueTotal limits the bytes that are queued for all clients together, including what writers are sending.
+// queueTotal limits the bytes that are queued for all clients together, including the messages that are being written.
 //
-// Package share decides how much of the total each user may hold. Two rules protect the clients of one user from each other, each for one
-// half of the total. In the first half, a queue may grow only as long as it is smaller than the part of that half that its user has not
-// used. So n clients that never read leave 1/(n+1) of that half to the others (Choudhury and Hahne, "Dynamic queue length thresholds for
-// shared-memory packet switches", 1998). The second half is for queues that hold no more than an equal share of it. So a client that reads
-// still has room, even if clients that stopped reading earlier have filled the first half.
+// Package share decides how much of the total each user may hold. Two more rules protect the clients of one user from each other; each rule
+// governs one half of the total. In the first half, a queue may grow only while it is smaller than the room that its user has left in that
+// half. So n clients that never read leave 1/(n+1) of that half to the others (Choudhury and Hahne, "Dynamic queue length thresholds for
+// shared-memory packet switches", 1998). In the second half, a queue may hold an equal share: the half divided by the user's number of
+// connections. So a client that reads still has room, even if clients that stopped reading have filled the first half.
 //
-// Short queues, and queues within an equal share, accept messages even when their user has used up its share. These bytes are an
-// overdraft, which is left out when other users' shares are computed.
+// Short queues, and queues within an equal share, accept messages even when their user has used up its share. These bytes are called an
+// overdraft. They are not counted when other users' shares are computed, so they do not shrink those shares.
 //
-// Concurrency: any goroutine may call unref and release; only the apply goroutine calls the rest.
+// Concurrency: any goroutine may call unref and release; only the goroutine that applies ordered commands calls the other methods.
 type queueTotal struct {
 	limit       int64
 	taken       atomic.Int64
 	overdraft   atomic.Int64 // the part of taken that is an overdraft
 	unpublished int64        // bytes queued since the last flush, which taken does not include yet
-	seen        int64        // the value of taken at the last flush; taken can only have fallen since
+	seen        int64        // the value of taken at the last flush; until the next flush, taken can only fall
 
 	mu    sync.Mutex
 	large map[*replica.Message]*sharedBody // the bodies that shareLarge has returned, by message; guarded by mu
 }
 
-// hasPlenty is a cheap check that saves calling admit: it reports whether the queue is short and half of the total stays free.
+// hasPlenty is a cheap check that saves calling admit: it reports whether the queue is short and, with more bytes, half the total is free.
 func (t *queueTotal) hasPlenty(held, more int) bool {
 	return held <= shortQueue && t.seen+t.unpublished+int64(more) <= t.limit/2
 }
@@ -74,13 +74,13 @@ func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok,
 func (t *queueTotal) take(c *client, e *session.Entry[outgoing]) {
 	t.unpublished += ownCost(e)
 	c.userQuota.Enqueued += int64(e.Size)
-	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 { // only overdrawn creates a sharedBody with no holder
+	if b := e.Message.body; b != nil && b.holders.Add(1) == 1 { // the count was 0 only for a body made by the function overdrawn
 		t.unpublished += b.size
 		t.overdraft.Add(b.size)
 	}
 }
 
-// overdrawn returns the entry with a sharedBody of its own, which counts all of it as an overdraft.
+// overdrawn returns a copy of the entry with a sharedBody of its own, which counts the entry's whole size as an overdraft.
 func overdrawn(e session.Entry[outgoing]) *session.Entry[outgoing] {
 	e.Message.body = &sharedBody{size: int64(e.Size), overdraft: true}
 	return &e
@@ -109,8 +109,8 @@ func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	return verdict
 }
 
-// countRetained counts a large retained message that is about to be put in front of the client's queue, and reports whether
-// there is room. The message may be replaced meanwhile, and is then in memory for this queue alone.
+// countRetained counts a large retained message that is about to be put at the front of the client's queue, and reports whether there is
+// room. It must be counted because a newer retained message may replace it, after which only this queue keeps it in memory.
 func (t *queueTotal) countRetained(c *client, e *session.Entry[outgoing]) bool {
 	b := t.shareLarge(e.Message.message)
 	if b == nil {
@@ -159,8 +159,8 @@ func (t *queueTotal) share(m *replica.Message, clients int) *sharedBody {
 	return b
 }
 
-// shareLarge returns the sharedBody of a large message that is queued for its clients in separate calls, so that all calls get the same
-// one. It returns nil if the message is not large. The caller must unref the result.
+// shareLarge is like share for a message that is queued for each client in a separate call: all calls for one message get the same
+// sharedBody. It returns nil if the message is not large. The caller must unref the result.
 func (t *queueTotal) shareLarge(m *replica.Message) *sharedBody {
 	size := messageSize(m)
 	if size <= largeMessage {
@@ -211,7 +211,7 @@ type queueCost struct {
 }
 
 func (c *queueCost) add(e *session.Entry[outgoing]) {
-	if e.Free && e.Message.body == nil { // entries outside the client's limits (Free) count only after countRetained
+	if e.Free && e.Message.body == nil { // Free entries are exempt from the limits, unless countRetained gave them a body
 		return
 	}
 	c.bytes += e.Size
@@ -237,8 +237,8 @@ func (t *queueTotal) release(user *quota.User, c *queueCost) {
 	c.bytes, c.own, c.bodies = 0, 0, c.bodies[:0]
 }
 
-// abandon records the loss of a queue that will not be sent, and releases its cost. The caller holds mu. Another goroutine does
-// the work, since the queue may be long.
+// abandon records the loss of a queue that will not be sent, and subtracts its bytes from the total. The caller holds mu. Another goroutine
+// does the work, since the queue may be long.
 func (o *outbox) abandon(s *session.Session[outgoing]) {
 	c, slow := o.client, o.slow
 	if queued, inFlight := s.Load(); queued+inFlight == 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// publisher submits a client's publishes and answers them. The reader owns its fields, except for unapplied and caughtUp.
+// publisher submits and answers a client's publishes. Only the client's reader goroutine uses its fields, except unapplied and caughtUp.
 type publisher struct {
 	client     *client
 	unapplied  atomic.Int64   // publishes that are submitted or wait to be, and have no result yet
@@ -25,7 +25,7 @@ type publisher struct {
 	aliases        []string        // topics by alias minus 1; "" if the alias is not defined
 	publish        replica.Publish // reused for every PUBLISH
 	rate           quota.Rate
-	throttledSince int64 // when the client began to exceed its rate without a pause; 0 if it is within its rate
+	throttledSince int64 // since when the client has continuously exceeded its rate; 0 if it is within its rate
 }
 
 // receive handles a PUBLISH from the client.
@@ -43,7 +43,7 @@ func (u *publisher) receive(p *mqtt.Publish) error {
 	return err
 }
 
-// track returns a trackedPublish if a program or a trace wants the result of the publish, and otherwise nil.
+// track returns a trackedPublish if an embedding program or a trace wants the result of the publish, and otherwise nil.
 func (u *publisher) track(p *mqtt.Publish) (f *trackedPublish) {
 	c := u.client
 	if c.program != nil && c.program.ordered != nil {
@@ -57,7 +57,7 @@ func (u *publisher) track(p *mqtt.Publish) (f *trackedPublish) {
 
 func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	c := u.client
-	if c.ctx.Err() != nil { // the connection may have been closed while the reader waited for its turn
+	if c.ctx.Err() != nil { // the connection may have been closed while this goroutine waited to be allowed to run
 		return errClosing
 	}
 	c.broker.counters.received.Add(1)
@@ -99,9 +99,9 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	return u.submit(p, direct, token)
 }
 
-// isDuplicate reports whether the stream already has this message at QoS 2, from an earlier connection. The answer is then PUBREC,
-// even if permissions or limits have changed since [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that
-// the stream still holds, and its next message would be dropped as a duplicate.
+// isDuplicate reports whether the state machine already has this message at QoS 2, from an earlier connection. The answer is then PUBREC,
+// even if permissions or limits have changed since [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that the state
+// machine still holds, and its next message with that identifier would be dropped as a duplicate.
 func (u *publisher) isDuplicate(p *mqtt.Publish) bool {
 	return p.QoS == 2 && u.unreleased.has(p.PacketID)
 }
@@ -151,8 +151,8 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 }
 
 // deny refuses a publish that is not permitted. MQTT 3.1.1 allows two ways: close the connection, or acknowledge the message and drop it
-// [MQTT-3.3.5-2]. A bridge gets the acknowledgement, since it would otherwise resend the message on every connection and block all messages
-// behind it.
+// [MQTT-3.3.5-2]. An MQTT 3 client is disconnected, unless it is another broker (a bridge). That one gets the acknowledgement, since it
+// would otherwise resend the message on every connection and block all messages behind it.
 func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	c := u.client
 	if c.version != mqtt.V5 && !c.bridge {
@@ -240,14 +240,14 @@ func (c *client) submitCommand(cmd replica.Command, token replica.Token, size in
 	return nil
 }
 
-// countResult counts a publish that was applied or given up.
+// countResult records that a publish has been applied or abandoned, and wakes awaitAll if no other is outstanding.
 func (u *publisher) countResult() {
 	if u.unapplied.Add(-1) <= 0 {
 		u.caughtUp.Raise()
 	}
 }
 
-// awaitAll waits until the publishes so far have taken effect, so that the next request sees them. It does not wait for a quorum.
+// awaitAll waits until the client's earlier publishes are applied, so that its next request sees them. Without a quorum it stops waiting.
 func (u *publisher) awaitAll() error {
 	c := u.client
 	if u.unapplied.Load() == 0 {
@@ -267,7 +267,7 @@ func (u *publisher) awaitAll() error {
 	return nil
 }
 
-// postpone puts the publish into the backlog. It blocks only while too much is postponed.
+// postpone puts the publish into the backlog. It blocks only while the backlog is too large.
 func (u *publisher) postpone(token replica.Token) {
 	c := u.client
 	c.input.postponed = true
@@ -284,14 +284,14 @@ func (u *publisher) postpone(token replica.Token) {
 	c.awaitBacklog(c.backlogLimit())
 }
 
-// detach copies a message that may point into the read buffer. A long message has its own memory, unless a hook has changed it.
+// detach copies a message that may point into the read buffer. A message larger than that buffer needs no copy, unless a hook changed it.
 func (u *publisher) detach(m *replica.Message) {
 	if u.client.broker.config.Hooks.Publish != nil || len(m.Payload)+len(m.Properties) <= netio.BufferSize {
 		m.Detach()
 	}
 }
 
-// ForgetMessage drops the reference to the last message.
+// ForgetMessage drops the reference to the client's last published message, so that its memory can be freed.
 func (c *client) ForgetMessage() { c.publisher.publish.Message = replica.Message{} }
 
 // answerUnadmitted answers a publish that Config.Admit keeps out of the stream.

@@ -18,8 +18,8 @@ func (b *Broker) hasQueues() bool {
 	return b.config.Level != nil && b.config.Level() >= level.Queues
 }
 
-// isDirect reports whether a message on the topic goes to one client only ($to/). Call it before mayPublish: if the state machine's level
-// rises between the calls, a message that was permitted as an ordinary one must not become a direct one.
+// isDirect reports whether a message on the topic goes to one client only ($to/). Call it before mayPublish: if the machine level rises
+// between the two calls, a message that was permitted as an ordinary message must not be delivered as a direct message.
 func (b *Broker) isDirect(name string) bool { return topic.IsDirect(name) && b.hasQueues() }
 
 func isReserved(s string) bool { return topic.IsDirect(s) || topic.IsQueue(s) }
@@ -30,8 +30,8 @@ func (c *client) warnReserved(s string) {
 		zap.String("topic", s))
 }
 
-// checkTopicName reports whether messages may be published to the topic, regardless of permissions. A message that clears a
-// retained one may use a reserved topic, since the retained one may date from before the topic was reserved.
+// checkTopicName reports whether messages may be published to the topic, regardless of permissions. A publish that clears a retained
+// message may use a reserved topic ($to/, $queue/), since the retained message may date from before these prefixes were reserved.
 func (c *client) checkTopicName(name string, clears bool) bool {
 	switch {
 	case !isReserved(name):
@@ -51,8 +51,8 @@ func (c *client) checkTopicName(name string, clears bool) bool {
 // errTooFast disconnects a client that does not slow down.
 var errTooFast = errors.New("the client publishes too fast")
 
-// limitRate delays the reader of a client that exceeds its own rate or its user's. Nothing is lost, and the keep alive
-// does not run meanwhile. A client that never pauses is disconnected in the end.
+// limitRate delays reading from a client that exceeds its own publish rate or its user's. No message is lost, and the delay does not count
+// against the keep alive. A client that stays above the rate for maxThrottled is disconnected.
 func (u *publisher) limitRate(p *mqtt.Publish) error {
 	c := u.client
 	config := c.broker.limits.Load()

@@ -8,9 +8,9 @@ import (
 	"github.com/foxmq/foxmq/internal/trace"
 )
 
-// trackedPublish receives the result of a publish that is tracked individually: because a program or a trace wants the result, or because
-// the message is delivered early. Early delivery goes to local (not persistent) sessions while the node has no quorum, before the message
-// is ordered (docs/semantics.md, "Losing the quorum").
+// trackedPublish receives the result of a publish that is tracked individually: because an embedding program or a trace wants the result,
+// or because the message is delivered early. Early delivery goes to local (not persistent) sessions while the node has no quorum, before
+// the message is ordered (docs/semantics.md, "Losing the quorum").
 type trackedPublish struct {
 	client *client
 	way    *trace.Timeline // nil if the publish is not traced
@@ -19,7 +19,7 @@ type trackedPublish struct {
 	hasResult bool
 	result    publishResult // valid if hasResult
 
-	// Owned by the apply goroutine.
+	// Owned by the goroutine that applies ordered commands.
 	serial  uint64 // the message's number among those delivered early; 0 if it was not delivered early
 	ordered bool   // the message has been applied, so it is too late to deliver it early
 }

@@ -9,8 +9,8 @@ import (
 // controlLimit is how many bytes of control packets may be queued before reading from the client pauses.
 const controlLimit = 64 << 10
 
-// A reader normally waits until input that arrived earlier on other connections is handled. It skips that wait once its client has this
-// many publishes that are not applied yet: such a client sends in bulk, and does not wait for other clients before it publishes.
+// Before a PUBLISH is handled, input that arrived earlier on other connections is normally handled first. That wait is skipped for a client
+// with at least streaming publishes not applied yet: it sends in bulk, so its publishes are not reactions to other clients' packets.
 const streaming = 32
 
 // Errors that end a connection without a reason code.
@@ -77,8 +77,8 @@ func (c *client) handle(packet mqtt.Packet) error {
 	}
 }
 
-// onDisconnect handles DISCONNECT, which decides about the will and may change the session expiry. A client that
-// connected with an expiry of 0 must not set another one [MQTT-3.14.2-2].
+// onDisconnect handles DISCONNECT, whose reason code determines whether the will is published. It may also change the session expiry,
+// except that a client that connected with an expiry of 0 must not set another one [MQTT-3.14.2-2].
 func (c *client) onDisconnect(p *mqtt.Disconnect) error {
 	if p.HasSessionExpiry {
 		if p.SessionExpiry > 0 && !c.mayExtendSession {
@@ -103,7 +103,7 @@ func (c *client) reply(p mqtt.Packet) error {
 	return nil
 }
 
-// WakeReplied wakes the writer if reply has queued anything.
+// WakeReplied wakes the writer goroutine if the method reply has queued a packet.
 func (c *client) WakeReplied() {
 	if c.input.replied {
 		c.input.replied = false

@@ -82,7 +82,7 @@ func (c *client) onPuback(p *mqtt.Puback) error {
 			return s.PubAck(p.PacketID)
 		}
 		err := s.Refuse(p.PacketID)
-		if err == nil && !c.isWorker.Load() { // a refused message from a work queue is not lost: it goes back there
+		if err == nil && !c.isWorker.Load() { // a message from a work queue is not lost: it returns to the queue
 			c.recordLoss(loss.ClientRefused, 1)
 		}
 		return err
@@ -138,7 +138,7 @@ func (c *client) onPubrel(p *mqtt.Pubrel) error {
 	return c.reply(answer)
 }
 
-// released answers a PUBREL that was ordered.
+// released sends PUBCOMP for a PUBREL that the cluster has ordered.
 func (c *client) released(id uint16, outcome replica.Outcome) {
 	answer := &mqtt.Pubcomp{PacketID: id}
 	if outcome == replica.Unknown {

@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// Stats has the broker's counters since its start. Each refusal in docs/semantics.md, "Bad input" has a counter.
+// Stats holds the broker's counters since its start. Each kind of refusal listed in docs/semantics.md, "Bad input", has a counter.
 type Stats struct {
 	Clients     int64 // clients that are connected now
 	Connections int64 // connections that are open now, including those without an accepted CONNECT
@@ -37,7 +37,7 @@ type Stats struct {
 	Expelled           uint64 // connections closed because their user is gone, or has a new password
 	Redirected         uint64 // clients that were told to use another server, at CONNECT or later
 
-	TurnsAwaited        uint64 // times that a client's packets had to wait because Config.Readers others were being handled
+	TurnsAwaited        uint64 // times that a client's packets had to wait because Config.Readers clients were being served
 	HeldUp              uint64 // times that reading from a client was delayed because it published too fast
 	DeniedPublishes     uint64 // publishes that permissions or a hook denied
 	DeniedSubscriptions uint64 // subscriptions that permissions or a hook denied
@@ -117,7 +117,7 @@ func (b *Broker) Stats() Stats {
 // rateWindow is the length of a measuring interval (window) in ns: 4.3 s. A rate is the average over the previous and current window.
 const rateWindow = 1 << 32
 
-// traffic counts what a client sends, or is sent. One goroutine at a time adds to it, and any may read it.
+// traffic counts the messages and bytes of one client in one direction. One goroutine at a time adds to it, and any may read it.
 type traffic struct {
 	messages, bytes atomic.Uint64
 	window          atomic.Int64  // number of the window with the last message
@@ -152,7 +152,7 @@ func (t *traffic) base(window int64) uint64 {
 	return t.messages.Load()
 }
 
-// Traffic counts what a client has sent, or what was sent to it.
+// Traffic counts the messages and bytes that a client has sent, or that were sent to it.
 type Traffic struct {
 	Messages, Bytes uint64
 	Rate            float64 // messages per second, over the last few seconds

@@ -14,8 +14,8 @@ import (
 // Losses returns the node's record of acknowledged messages that were dropped.
 func (b *Broker) Losses() *loss.Ledger { return &b.counters.losses }
 
-// recordDrops records what the state machine has dropped. It uses the time of the transaction, so that a node that catches up does
-// not report old losses as new. It is not called for what a node replays from its own log.
+// recordDrops records the messages that the state machine has dropped. It uses the time of the transaction, so that a node that catches up
+// does not report old losses as new. It is not called for transactions that a node replays from its own log.
 func (b *Broker) recordDrops(r *replica.Result) {
 	at := time.Unix(0, min(r.Time+r.Gaps, time.Now().UnixNano()))
 	for _, d := range r.Drops {
@@ -39,8 +39,8 @@ func (c *client) recordLostEntry(reason loss.Reason, e *session.Entry[outgoing])
 // acknowledged reports whether the entry's message was published at QoS 1 or 2. The QoS of the delivery does not matter.
 func acknowledged(e *session.Entry[outgoing]) bool { return !e.Mark && e.Message.message.QoS > 0 }
 
-// recordLostSession records what is dropped with the session of a connection that has ended: what was not sent, and what the client has not
-// confirmed. Messages that the state machine has numbered are not lost, since it still has them.
+// recordLostSession records the messages that are lost when a connection ends: the unsent ones, and those that the client has not
+// acknowledged. Deliveries that the state machine tracks by number (as for persistent sessions) are not lost, since it still has them.
 func (c *client) recordLostSession(s *session.Session[outgoing], slow bool) {
 	count := uint64(s.Unconfirmed())
 	for e := range s.Counted() {

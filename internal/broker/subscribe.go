@@ -9,14 +9,14 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// subscription says how a client wants the messages that match a filter.
+// subscription holds the options with which a client has subscribed to a filter.
 type subscription struct {
 	id                uint32 // subscription identifier; 0 is none
 	qos               byte
 	noLocal           bool
 	retainAsPublished bool
 	order             bool   // messages come with their position in the stream
-	earlyCount        uint64 // how many messages the node had delivered unordered (without a quorum) when the subscription began
+	earlyCount        uint64 // how many messages the node had delivered before ordering (for lack of a quorum) when this began
 }
 
 // onSubscribe handles SUBSCRIBE. Local subscriptions, which only this node keeps, begin after the client's earlier publishes have been
@@ -110,8 +110,8 @@ func (c *client) checkSubscription(s *mqtt.Subscription) (mqtt.ReasonCode, error
 }
 
 // maySubscribe reports whether the client may subscribe to a valid filter at the QoS. If it may read only some of the matching topics, the
-// subscription is granted, and only messages on those are delivered. Members of a shared subscription must be allowed to read all matching
-// topics, or the group would lose messages.
+// subscription is granted, and only messages on those topics are delivered. Members of a shared subscription must be allowed to read all
+// matching topics, or the group would lose messages.
 func (c *client) maySubscribe(filter string, qos byte) bool {
 	v := c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, Plain: true})
 	if v.Partly {
@@ -238,6 +238,6 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 	return false
 }
 
-// filterWork is what each topic filter counts towards the work after which a client's reader must let other readers run; see
-// netio.TurnWork.
+// filterWork is the cost of handling one topic filter, in the units of netio.TurnWork. When a client has used up that budget, the broker
+// serves other clients first.
 const filterWork = 128

@@ -25,8 +25,8 @@ func wantsReceipt(p *mqtt.Subscribe) bool {
 	return len(p.Subscriptions) == 1 && strings.HasPrefix(p.Subscriptions[0].Filter, receipt.Topics)
 }
 
-// sendReceipt answers a request for a receipt with SUBACK and one message, and makes no subscription. The reader waits meanwhile, so a
-// client has only one request in progress.
+// sendReceipt answers a request for a receipt with SUBACK and one message, and makes no subscription. No packets are read from the client
+// meanwhile, so it has only one request in progress.
 func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	if err := c.outbox.awaitControl(); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (c *client) permitReceipt(m *leaf.Item) error {
 		return errReceiptDenied
 	}
 	s := mqtt.Subscription{Filter: m.Topic, QoS: byte(qos)}
-	c.source.TakeTurn() // hooks run in the reader's turn
+	c.source.TakeTurn() // a hook may run only while this client is scheduled to handle packets
 	err := c.callSubscribeHook(&s)
 	c.source.Pause()
 	if !errors.Is(err, errHook) && (err != nil || !topic.Match(s.Filter, m.Topic)) {
@@ -106,9 +106,9 @@ func (c *client) permitReceipt(m *leaf.Item) error {
 	return err
 }
 
-// published reports whether the client counts as the publisher of a message. Anybody can choose a client id, so the user must be
-// the same. Devices that share a user may have different permissions, so a client with another id must also be allowed to publish
-// to the topic.
+// published reports whether the client counts as the publisher of a message. The client id alone proves nothing, since anybody can choose
+// it, so the user must be the same. Devices that share a user may have different permissions, so a client whose id differs from the
+// publisher's must also be allowed to publish to the topic.
 func (c *client) published(m *leaf.Item) bool {
 	if m.User != c.user && m.User != c.shownUser() {
 		return false
@@ -119,8 +119,8 @@ func (c *client) published(m *leaf.Item) bool {
 	return m.ClientID == c.id || c.mayPublish(m.Topic, m.QoS, m.Retain, false)
 }
 
-// receiptWait is how long a request for a receipt waits while its user has used up its share of the receipts that the node issues at a time
-// (PoolReceipts).
+// The node issues only a limited number of receipts at a time (PoolReceipts). receiptWait is how long a request waits if its user has used
+// up its share of that number.
 const receiptWait = 20 * time.Second
 
 // issueWithinShare issues a receipt as soon as the user's share allows it.
@@ -134,8 +134,8 @@ func (c *client) issueWithinShare(issuer *receipt.Issuer, q receipt.Request) ([]
 	return issuer.Issue(c.ctx, q, c.permitReceipt)
 }
 
-// pushFromReader queues an entry on the apply goroutine, because only that goroutine may add to the count of bytes in all clients' queues
-// (queueTotal).
+// pushFromReader queues an entry from the client's reader goroutine. It does so through the goroutine that applies ordered commands,
+// because only that goroutine may add to the count of bytes in all clients' queues (queueTotal).
 func (c *client) pushFromReader(e session.Entry[outgoing]) error {
 	return c.broker.config.State.Do(func(*replica.Machine) {
 		c.outbox.push(&e)

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// request is a SUBSCRIBE or UNSUBSCRIBE that was not answered yet.
+// request is a SUBSCRIBE or UNSUBSCRIBE that was not answered yet. The "apply goroutine" below is the one that applies ordered commands.
 type request struct {
 	client        *client
 	packetID      uint16
@@ -23,10 +23,10 @@ type request struct {
 	explanation   explanation
 	system        []systemRequest
 	replays       []*replay             // the retained messages to send for the current chunk
-	pending       []pendingSubscription // those of q.ordered; the apply goroutine owns it once a chunk is submitted
+	pending       []pendingSubscription // the subscriptions in q.ordered; owned by the apply goroutine once a chunk is submitted
 
 	queues   bool                // the state machine's level supports work queues
-	caughtUp bool                // the request has already waited for this node to catch up, after a queue was not found
+	caughtUp bool                // a work queue was not found, and the request has already waited once for this node to catch up
 	terms    *replica.QueueTerms // the queue settings in the user properties; nil until readTerms has parsed them
 	badTerms error
 }
@@ -84,7 +84,7 @@ func isShared(filter string) bool {
 	return valid && group != ""
 }
 
-// requestSteps has the steps in which SUBSCRIBE and UNSUBSCRIBE differ. The functions take indexes of filters in the packet.
+// requestSteps holds the functions that differ between SUBSCRIBE and UNSUBSCRIBE. They take indexes of filters in the packet.
 type requestSteps struct {
 	filter     func(index int) string
 	local      func(indexes []int, m *replica.Machine)   // changes local subscriptions, on the apply goroutine

@@ -7,19 +7,19 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// One fetch of retained messages returns at most replayBatch messages and about replayBytes, and looks at replaySteps topics.
+// One fetch of retained messages returns at most replayBatch messages and about replayBytes bytes, and visits at most replaySteps topics.
 const (
 	replayBatch = 64
 	replayBytes = 128 << 10
 	replaySteps = 1024
 )
 
-// replay is a placeholder in a client's queue for the retained messages of new subscriptions. The writer fetches a few messages at a time,
-// so that even a subscription to all topics needs little memory. The replay skips a retained message that was published after the
-// subscriptions began (at the stream position in the field index), because the client gets that one as a live message.
+// replay is a placeholder in a client's queue for the retained messages of new subscriptions. The goroutine that writes to the client
+// fetches a few messages at a time, so that even a subscription to all topics needs little memory. Retained messages that were published
+// after the subscriptions began (the stream position in the field index) are skipped, because the client gets them as live messages.
 type replay struct {
 	index uint64
-	rest  []replayed // the subscriptions that are not done yet
+	rest  []replayed // the subscriptions whose retained messages are not all fetched yet
 	after string     // the last topic looked at for rest[0]
 
 	persistent bool // the session is persistent, so the state machine sends the messages above QoS 0
@@ -42,8 +42,8 @@ func (r *replay) mark() session.Entry[outgoing] {
 	return session.Entry[outgoing]{Message: outgoing{extras: &entryExtras{replay: r}}, Size: size, Mark: true}
 }
 
-// continueReplay puts the next retained messages at the front of the queue, followed by the replay's mark if there may be more. It
-// runs on the writer goroutine.
+// continueReplay puts the next retained messages at the front of the queue, followed by the placeholder again if there may be more. It runs
+// on the writer goroutine.
 func (o *outbox) continueReplay(r *replay) error {
 	if r.paused {
 		o.requestReplay(r.index)
@@ -121,15 +121,15 @@ type pendingSubscription struct {
 	always bool // Retain Handling is 0: retained messages are sent even if the subscription already exists
 }
 
-// addPending notes the next requested subscription. It must be called before the first chunk is submitted, because the apply
-// goroutine then reads the list.
+// addPending records the next requested subscription. It must be called before the first chunk of filters is submitted, because from then
+// on the goroutine that applies ordered commands reads the list.
 func (q *request) addPending(s *mqtt.Subscription, id uint32) {
 	q.pending = append(q.pending, pendingSubscription{filter: s.Filter, always: s.RetainHandling == 0, subscription: q.subscription(s, id)})
 }
 
-// lazyReplay returns a replay for the retained messages at QoS 0 of a chunk of a SUBSCRIBE's filters that was applied at the given stream
-// index. The state machine decides which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they
-// can be fetched as the client reads. It returns nil if it is not known which subscriptions get retained messages.
+// lazyReplay returns a replay for the retained messages at QoS 0 of one chunk of a SUBSCRIBE's filters, applied at the given stream index.
+// The state machine decides which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they can be
+// fetched as the client reads. It returns nil if a subscription's Retain Handling is not 0, since it may then get no retained messages.
 func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
 	if len(q.pending) < len(codes) {
 		return nil // the request is an UNSUBSCRIBE
@@ -154,9 +154,9 @@ func (r *replay) wants(s subscription, kept *replica.Retained) bool {
 	return kept.Index <= r.index && (!r.persistent || min(s.qos, kept.Message.QoS) == 0)
 }
 
-// pausedMark returns a placeholder for the remaining retained messages of the SUBSCRIBE that was applied at the index. If a
-// persistent session subscribes to many retained messages, the state machine sends one batch and pauses. When the writer reaches
-// the placeholder, it asks for the next batch, so the client sets the pace.
+// pausedMark returns a placeholder for the remaining retained messages of the SUBSCRIBE that was applied at the index. If many retained
+// messages match a persistent session's subscription, the state machine sends one batch and pauses. When the writer reaches the
+// placeholder, it asks for the next batch, so batches come only as fast as the client reads.
 func pausedMark(index uint64) session.Entry[outgoing] {
 	e := (&replay{index: index, paused: true}).mark()
 	e.Free = true

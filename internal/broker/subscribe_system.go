@@ -39,8 +39,8 @@ func (b *Broker) runSystemTopics(ctx context.Context) {
 	}
 }
 
-// publishSystem delivers the current $SYS values. Persistent sessions get the values of the node that their client is connected
-// to. It runs on the apply goroutine.
+// publishSystem delivers the current $SYS values. Persistent sessions get the values of the node that their client is connected to. It runs
+// on the goroutine that applies ordered commands.
 func (d *dispatcher) publishSystem(m *replica.Machine) {
 	now := d.broker.elapsed()
 	for _, v := range d.systemValues() {
@@ -107,7 +107,7 @@ func (d *dispatcher) systemValues() []SystemValue {
 	return values
 }
 
-// heap returns the size of the heap's objects in bytes. It does not stop the world.
+// heap returns the size of the heap's objects in bytes. Unlike runtime.ReadMemStats, it does not pause other goroutines.
 func heap() uint64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
