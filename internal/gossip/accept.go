@@ -13,8 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// logKeyRefused logs why an incoming connection ended if the other side refused this node's key. Such a connection never
-// reaches accept.
+// logKeyRefused logs why an incoming connection ended if the dialling node refused this node's key. Such a connection never reaches accept.
 func (t *Transport) logKeyRefused(cause error, remote net.Addr) {
 	var transport *quic.TransportError
 	if errors.As(cause, &transport) && transport.Remote && transport.ErrorCode.IsCryptoError() {
@@ -83,7 +82,7 @@ func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) (*link, error) 
 	}, nil
 }
 
-// linger waits until the peer closes the connection, but no longer than a hello may take.
+// linger waits until the peer closes the connection, but no longer than Config.HandshakeTimeout.
 func (t *Transport) linger(conn *quic.Conn) { pace.Sleep(conn.Context(), t.cfg.HandshakeTimeout) }
 
 // setHelloDeadline sets the deadline for the hellos on a stream.

@@ -31,20 +31,20 @@ type Handler interface {
 	Disconnected(peer int)
 }
 
-// Questions answers the requests of package rpc. They are more frequent than other requests, so the transport leaves it to Questions to
-// limit their rate. Only members may send them, and Serve is given the member number.
+// Questions answers the requests of package rpc, which are called questions. They are more frequent than other requests, so the transport
+// leaves it to Questions to limit their rate. Only members may send them, and Serve is given the sender's member number.
 type Questions interface {
 	Server
-	// Takes reports whether a request is such a question.
+	// Takes reports whether a request is a question, and so must be passed to this Serve instead of Config.Server.
 	Takes(request []byte) bool
 }
 
 // Server answers peers' requests. Calls are concurrent, even for one peer. For a member, each call begins and ends between the
 // handler's Connected and Disconnected for that peer.
 type Server interface {
-	// Serve writes the answer to an unchecked request. An error before anything was sent is reported to the peer as a
-	// text; a later one aborts the answer. Writing may wait for a full chunk, for Config.ServeRate, and for the peer to
-	// read. The context ends when the peer cancels or disconnects; then Serve must return.
+	// Serve writes the answer to a request, whose content the transport has not validated. If Serve fails before anything was sent, the peer
+	// receives the error's text; a later error aborts the answer. Written bytes are sent in chunks, and a write may block because of
+	// Config.ServeRate or a peer that reads slowly. The context ends when the peer cancels or disconnects; then Serve must return.
 	Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error
 }
 
@@ -55,8 +55,8 @@ type Config struct {
 	// in it is the member's number. Book has the same members in the same order, at their current addresses; see [Transport.Move].
 	Cluster, Book *addressbook.Book
 
-	// Empty means that this node's data directory has no event. Cluster is then only a guess: if peers disagree with it, Run asks them
-	// for theirs and may end with a [FoundedError]. Holds reports whether this node has events by now; if it is nil, Empty decides.
+	// Empty means that this node's data directory has no event. Cluster is then only a guess: if peers name another founding book, Run asks
+	// them for it and may end with a [FoundedError]. Holds reports whether this node has events by now; if it is nil, !Empty is used.
 	Empty bool
 	Holds func() bool
 	// Absent returns the members that have not yet reported over this transport that they have no events. If it is nil, all
@@ -73,8 +73,8 @@ type Config struct {
 	Listen string         // UDP host:port for listening and dialling; without a Book it defaults to the address in the roster
 	Conn   net.PacketConn // if set, it is used instead of a socket on Listen; Run closes it
 
-	// QueueMessages and QueueBytes limit what waits to be sent to one peer. Beyond either, the whole queue is dropped.
-	// Defaults 4,096 and 64 MiB.
+	// QueueMessages and QueueBytes limit the queue of messages for one peer. If either limit is exceeded, the whole queue is dropped. Defaults
+	// 4,096 and 64 MiB.
 	QueueMessages, QueueBytes int
 	// MinBackoff and MaxBackoff bound the pause between attempts to reach a peer. It doubles with each attempt, and is
 	// shortened at random by up to half. Defaults 50 ms and 2 s.

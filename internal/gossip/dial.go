@@ -35,8 +35,8 @@ func (p *peer) dial(ctx context.Context) {
 	}
 }
 
-// await waits until the pause is over and there is no link, and returns false if the context ends first. Each time a link ends, a
-// new pause begins.
+// await waits until the pause is over and there is no link (established connection) to the peer. It returns false if the context ends
+// first. Each time a link ends, a new pause begins.
 func (p *peer) await(ctx context.Context, pause time.Duration, b *pace.Backoff) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
@@ -128,8 +128,8 @@ func (p *peer) sendHello(conn *quic.Conn) (*link, error) {
 	}, nil
 }
 
-// noCommonProtocol is the error of a listening node that does not know the ALPN name: the TLS alert no_application_protocol
-// (RFC 7301 §3.2) as QUIC reports it.
+// noCommonProtocol is the error code from a listening node that supports none of the offered protocols (ALPN names). It is the TLS alert
+// no_application_protocol (RFC 7301 §3.2) as QUIC reports it.
 const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
 
 // dialFailed logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached

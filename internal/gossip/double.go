@@ -23,22 +23,22 @@ import (
 // process is called a double. To find it, each node dials its own address in the address book now and then. If the node itself or
 // nobody answers there, it can still learn of a double from its peers, whose connections alternate between the two processes.
 
-// A node dials its own address every doubleCheck. If it has reached itself there, it waits homeCheck instead: a double that dials the
-// same address then reaches this node, and is noticed that way.
+// A node dials its own address every doubleCheck. If it has reached itself there, it waits for the longer homeCheck instead: a double that
+// dials the same address then reaches this node, and is noticed that way.
 const (
 	doubleCheck = 30 * time.Second
 	homeCheck   = 5 * time.Minute
 )
 
-// Replaced connections are a sign of a double. Up to this burst and rate they are ignored, because connections can cross when a node
-// restarts, or two nodes dial each other at the same time.
+// A connection that is replaced by another is a sign of a double. Replacements up to this burst and rate are ignored, because they also
+// happen when a node restarts, or when two nodes dial each other at the same time.
 const (
 	chanceBurst     = 2
 	chancePerSecond = 1.0 / 60
 )
 
-// replacedFrom begins the reason for closing a connection in favour of another process with the same key. That
-// process's address follows.
+// replacedFrom is the prefix of the reason that a node sends when it closes a connection in favour of another process with the same key.
+// That process's address follows the prefix.
 const replacedFrom = "replaced by another process at "
 
 // doubles tracks other processes with this node's key.
@@ -52,7 +52,7 @@ type doubles struct {
 	reported map[int]time.Time // by member number: when that member last reported a double; guarded by mu
 }
 
-// record records another process with this node's key.
+// record counts a sighting of another process with this node's key, and stores its address.
 func (d *doubles) record(addr string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -90,7 +90,7 @@ func (t *Transport) reportDouble(who tlsutil.Peer, remote net.Addr) {
 
 const doubleFound = "another node uses this node's key; stop one of the two"
 
-// checkHome periodically checks who answers at this node's address, until the context ends.
+// checkHome periodically checks which process answers at this node's own address, until the context ends.
 func (t *Transport) checkHome(ctx context.Context) {
 	for {
 		pause := doubleCheck
@@ -128,7 +128,7 @@ func (t *Transport) visitHome(ctx context.Context) (self bool) {
 	return self
 }
 
-// recognise checks who has answered at this node's address, and reports whether it is this process.
+// recognise reports whether this process itself has answered at this node's address. If another process has, recognise logs that.
 func (t *Transport) recognise(who tlsutil.Peer, addr net.Addr) (self bool) {
 	switch {
 	case t.isSelf(who):
@@ -141,8 +141,8 @@ func (t *Transport) recognise(who tlsutil.Peer, addr net.Addr) (self bool) {
 	return false
 }
 
-// checkOwnDouble checks whether a link ended because a double of this node connected to the peer. A peer may lie, so more peers than
-// can be faulty must report that.
+// checkOwnDouble checks whether the link l to the peer ended because a double of this node connected to that peer. A peer may lie, so the
+// double is only recorded once f+1 members have reported it.
 func (p *peer) checkOwnDouble(l *link, reason error) {
 	closed, ok := errors.AsType[*quic.ApplicationError](reason)
 	if !ok || !closedWith(reason, codeReplaced) || !p.isReplaced(l) {
@@ -158,7 +158,7 @@ func (p *peer) checkOwnDouble(l *link, reason error) {
 		zap.String("peer_key", addressbook.Fingerprint(&t.cfg.Key.PublicKey)), zap.Int("member", t.home.Load().Number))
 }
 
-// doubleAddr returns the double's address from the reason for closing a connection, or "": earlier releases send none.
+// doubleAddr returns the double's address from the reason for closing a connection. It returns "" if there is none, as in older releases.
 func doubleAddr(reason string) string {
 	if addr, err := netip.ParseAddrPort(strings.TrimPrefix(reason, replacedFrom)); err == nil {
 		return addr.String()

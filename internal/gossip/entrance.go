@@ -18,8 +18,8 @@ import (
 // errCrowded refuses a connection before its handshake.
 var errCrowded = errors.New("too many connections")
 
-// The rate at which incoming connections are accepted. Each handshake costs about a millisecond of a core before the other side is
-// known. Beyond this rate, this node still reaches its peers by dialling them.
+// The rate at which incoming connections are accepted. Each handshake costs about a millisecond of CPU time before the remote node is
+// authenticated. If this rate is exhausted, this node still reaches its peers by dialling them.
 const (
 	admissionBurst     = 200
 	admissionPerSecond = 100
@@ -40,7 +40,7 @@ type entrance struct {
 	mu       sync.Mutex
 	most     int                        // limit on open connections in the general capacity; guarded by mu
 	general  capacity                   // guarded by mu
-	reserves [event.MaxMembers]capacity // the members' reserves, by slot; guarded by mu
+	reserves [event.MaxMembers]capacity // the members' reserves, by index in Roster.Peers; guarded by mu
 }
 
 // capacity counts a group of incoming connections, and limits their rate.
@@ -65,8 +65,8 @@ func (e *entrance) init() {
 	}
 }
 
-// resize sizes the general capacity: two connections for each member, since one may be replacing the other, and more for strangers'
-// handshakes.
+// resize sets the limit on open connections outside the reserves: two for each member, since one may be replacing the other, and 64 more
+// for the handshakes of unknown hosts.
 func (e *entrance) resize(members int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -141,7 +141,7 @@ func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.C
 	return ctx, nil
 }
 
-// whoseAddress returns the slot of the member known to be at an address, or -1.
+// whoseAddress returns the index in Roster.Peers of the member that is known to be at an address, or -1.
 func (t *Transport) whoseAddress(from netip.AddrPort) int {
 	if !from.IsValid() {
 		return -1
@@ -149,8 +149,8 @@ func (t *Transport) whoseAddress(from netip.AddrPort) int {
 	return slices.IndexFunc(t.members(), func(p *peer) bool { return p != nil && p.comesFrom(from) })
 }
 
-// comesFrom reports whether the peer is known to be at an address: by its name in the address book, or because it last
-// proved its key from there.
+// comesFrom reports whether the peer is known to be at an address: its host name in the address book resolved to that address, or its last
+// authenticated connection came from there.
 func (p *peer) comesFrom(from netip.AddrPort) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

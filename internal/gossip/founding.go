@@ -32,11 +32,11 @@ func (e *FoundedError) Error() string {
 	return fmt.Sprintf("the cluster was founded with another address book, %x: start again with its identity", e.Book.Hash())
 }
 
-// foundingRequest asks a peer for the founding book. The answer is whether the peer has events, 1 or 0, and the book in
-// its canonical encoding.
+// foundingRequest asks a peer for the founding book. The answer is one byte (1 if the peer has events, else 0), followed by the book in its
+// canonical encoding.
 const foundingRequest = "foxmq founding address book"
 
-// maxFounding limits that answer, in bytes.
+// maxFounding limits the answer to foundingRequest, in bytes.
 const maxFounding = 128 << 10
 
 // How often a peer may be asked for the founding book. Correct nodes stay below these limits.
@@ -45,7 +45,7 @@ const (
 	questionPerSecond = 2
 )
 
-// otherBookError refuses a peer that seems to belong to another cluster, but can be asked about it.
+// otherBookError refuses a peer whose hello (its first frame) names another founding book, and whose protocol supports foundingRequest.
 type otherBookError struct{ book [sha256.Size]byte }
 
 func (e *otherBookError) Error() string {
@@ -161,13 +161,13 @@ func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 	}
 }
 
-// credible returns the smallest number of peers among which at least one must be correct.
+// credible returns f+1, the smallest number of members among which at least one must be correct.
 func (t *Transport) credible() int { return event.Members(len(t.members())).Faulty() + 1 }
 
-// adoptsBook reports whether this node should adopt that founding book although fewer than credible() members with events have named
-// it. Every member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members
-// have events, as after the loss of the other disks, those must agree. If none has, as in a new cluster, the larger group keeps its
-// book; in a tie, the book with the lower hash wins.
+// adoptsBook reports whether this node should adopt the founding book with the given hash although fewer than f+1 members with events have
+// named it. Every member must have answered, so that a liar cannot lure nodes away from the members that have events. If some members have
+// events, as after the loss of the other disks, all of those must name this book. If none has events, as in a new cluster, the book that
+// more members use wins; in a tie, the book with the lower hash wins.
 func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
 	unconfirmed := t.unconfirmed()
 	same, holders, others, complete := t.bookAnswers.count(unconfirmed, book)
@@ -181,7 +181,7 @@ func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
 	}
 }
 
-// unconfirmed returns the members that have not yet connected under this node's founding book and reported that they have no events.
+// unconfirmed returns the other members, except those that have connected with this node's founding book and reported having no events.
 func (t *Transport) unconfirmed() (members []int) {
 	if t.cfg.Absent != nil {
 		return t.cfg.Absent()

@@ -8,14 +8,14 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// frameHeader is the size of the big-endian length before each hello and message.
+// frameHeader is the size of the big-endian length that precedes each frame. A frame holds a hello (see hello.go), a message or a request.
 const frameHeader = 4
 
 // maxHello limits the hello of any version, in bytes.
 const maxHello = 1024
 
-// maxPrealloc is the most memory that is allocated before a frame's body arrives. Beyond it, the buffer grows as data
-// arrives. It fits a full event with its header.
+// maxPrealloc is the most memory that is allocated before a frame's body arrives; for a larger frame the buffer grows as data arrives. The
+// size is enough for an event with a full payload and its header.
 const maxPrealloc = 1<<20 + 64<<10
 
 // frameError reports an invalid frame. Unlike a connection error it is the peer's fault.
@@ -58,11 +58,11 @@ func endFrame(frame []byte) []byte {
 	return frame
 }
 
-// An epoch is one hashgraph; a recovery or a change of members begins the next. After the first epoch, messages begin with epochMark,
-// which no other message does, and the epoch's number. So nodes in different epochs do not mistake each other's events for forgeries.
+// An epoch is one hashgraph; a recovery or a change of members begins the next. After the first epoch, each message is prefixed with
+// epochMark (no message begins with that byte) and the epoch's number, so that events of other epochs are not mistaken for forgeries.
 const epochMark = 8
 
-// epochSize is the maximum length of what appendEpoch appends.
+// epochSize is the maximum number of bytes that appendEpoch appends.
 const epochSize = 1 + binary.MaxVarintLen64
 
 func appendEpoch(dst []byte, epoch uint64) []byte {

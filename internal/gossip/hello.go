@@ -19,7 +19,7 @@ const Version = 2
 // helloSize is the length of a hello's body in bytes.
 const helloSize = 1 + 2 + 32 + 8 + 8
 
-// hello is the first frame of each side. The dialler sends first; the answer repeats the dialler's generation.
+// hello is the first frame that each side sends on a connection. The dialler sends first; the answer repeats the dialler's generation.
 type hello struct {
 	version    byte
 	member     uint16   // sender's number in the cluster's first address book, or the constant newcomer
@@ -58,7 +58,7 @@ func decodeHello(b []byte) (hello, error) {
 // errHello is wrapped by errors about a malformed hello.
 var errHello = errors.New("malformed hello")
 
-// hello returns this node's hello for a connection of that generation.
+// hello returns this node's hello for a connection with the given hello.generation.
 func (t *Transport) hello(generation uint64) *hello {
 	return &hello{
 		version: Version, member: uint16(t.founder(&t.cfg.Key.PublicKey)), book: t.book,
@@ -66,7 +66,7 @@ func (t *Transport) hello(generation uint64) *hello {
 	}
 }
 
-// check refuses a peer whose hello does not match, and logs why.
+// check returns an error if the peer's hello has another version, another cluster or a wrong member number. It logs the first two cases.
 func (p *peer) check(theirs hello, conn *quic.Conn) error {
 	remote := conn.RemoteAddr()
 	switch {
@@ -122,7 +122,7 @@ func writeHello(w io.Writer, h *hello) error {
 	return err
 }
 
-// readHello reads a hello; its error wraps errHello if that is malformed.
+// readHello reads a hello. If the hello is malformed, the error wraps errHello.
 func readHello(r io.Reader) (hello, error) {
 	b, err := readFrame(r, maxHello)
 	if err != nil {

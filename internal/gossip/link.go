@@ -21,7 +21,7 @@ const (
 	codeMisbehaved   quic.ApplicationErrorCode = 7 // the peer sent a well-formed message that no correct node sends
 )
 
-// link is an established connection to a peer: both hellos have been exchanged.
+// link is an established connection to a peer: both sides have sent their hello, the first frame on a connection.
 type link struct {
 	conn   *quic.Conn
 	stream *quic.Stream
@@ -30,11 +30,11 @@ type link struct {
 	protocol   int    // version of foxmq-gossip: 2 or 3
 	instance   uint64 // identifies the peer's process
 	generation uint64 // the dialler's connection counter, from its hello
-	dialler    int    // who dialled: 0 for this node, else the peer's Transport.rank
+	dialler    int    // 0 if this node dialled; else peer.rank, which is negative if the peer sorts before this node
 }
 
-// beats reports whether l replaces the connection old with the same peer. Both ends come to the same result, in whatever
-// order they learn of the two:
+// beats reports whether l replaces old, another connection with the same peer. Both ends come to the same result, in whatever order they
+// learn of the two connections:
 //
 //   - A peer that has restarted does not know its old connections: its new one wins.
 //   - A dialler dials only when it has no connection or has lost it, and raises the generation: the higher one wins,
@@ -64,13 +64,13 @@ func (l *link) close(code quic.ApplicationErrorCode, reason string) {
 	_ = l.conn.CloseWithError(code, reason)
 }
 
-// closedAsMalformed reports whether this side closed the connection because of what the peer sent.
+// closedAsMalformed reports whether this node closed the connection because the peer sent malformed data.
 func closedAsMalformed(err error) bool {
 	var closed *quic.ApplicationError
 	return errors.As(err, &closed) && !closed.Remote && closed.ErrorCode == codeMalformed
 }
 
-// blamed reports whether the peer closed the connection because of this node's conduct.
+// blamed reports whether the peer closed the connection because it found that this node broke the protocol, or is blocking this node.
 func blamed(err error) bool {
 	return closedWith(err, codeMalformed) || closedWith(err, codeMisbehaved) || closedWith(err, codePenalty)
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Buffer sizes of one link, in bytes.
+// Buffer sizes of one link (an established connection to a peer), in bytes.
 const (
 	readBuffer = 32 << 10
-	// bytes joined in one write; a larger frame is written alone, without copying
+	// batchSize limits the frames that are joined in one write. A larger frame is written alone, without copying.
 	batchSize = 32 << 10
-	// a larger frame is left to the sending goroutine, since encoding it would delay the caller of Send
+	// directSize limits the frames that Send writes itself. Larger ones are queued, since encoding them would delay the caller.
 	directSize = 2 << 10
 )
 
@@ -62,7 +62,7 @@ func (p *peer) useLink() {
 	p.lost <- how
 }
 
-// begin makes the current link the one that peer.push queues messages for.
+// begin creates the send queue for the current link, and returns both. It returns nil if there is no link.
 func (p *peer) begin() (*link, *queue) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,7 +99,7 @@ func (p *peer) receive(l *link) error {
 			return err
 		}
 		s := p.announce()
-		if epoch != s.Epoch || !s.member() { // dropped; members learn of each other's epochs from recovery reports
+		if epoch != s.Epoch || !s.member() { // drop it; members learn each other's epoch from an event.RecoveryReport instead
 			continue
 		}
 		m, err := event.DecodeMessage(message, s.Domain)

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Each kind of line is logged a few times at once, and then once a minute.
+// Each kind of log line may be written in a burst of noticeBurst, and after that once a minute.
 const (
 	noticeBurst     = 4
 	noticePerSecond = 1.0 / 60
@@ -35,7 +35,7 @@ func (n *notice) info(log *zap.Logger, message string, fields ...zap.Field) {
 	n.log(log, zapcore.InfoLevel, message, fields)
 }
 
-// log writes the line, with the number of those suppressed before it, if the rate allows.
+// log writes the line if the rate allows, and adds the number of lines that were suppressed since the last one.
 func (n *notice) log(log *zap.Logger, level zapcore.Level, message string, fields []zap.Field) {
 	suppressed, ok := n.allow(time.Now())
 	if !ok {

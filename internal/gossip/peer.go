@@ -23,7 +23,7 @@ type peer struct {
 	key  *ecdsa.PublicKey
 
 	role      atomic.Pointer[role]
-	cancel    context.CancelFunc // ends its goroutines; nil: they are not started; guarded by Transport.rosterMu
+	cancel    context.CancelFunc // ends the peer's goroutines; nil until they start; guarded by Transport.rosterMu
 	handlerMu sync.Mutex         // held while the handler's Connected or Disconnected is called
 	announced *role              // the roster and index for which Connected was last called; guarded by handlerMu
 
@@ -32,10 +32,10 @@ type peer struct {
 
 	wake    pace.Signal   // wakes serve when there is a new link
 	lost    chan ending   // tells dial how the last link ended
-	serving chan struct{} // capacity 1: a token with which one request of this peer can always be served
+	serving chan struct{} // capacity 1: a token reserved for this peer, so that one of its requests can always be served
 
 	mu           sync.Mutex
-	link         *link         // the connection that is in use, or about to be; guarded by mu
+	link         *link         // the established connection that is in use, or about to be; guarded by mu
 	queue        *queue        // messages to send on the link in use, or nil; guarded by mu
 	generation   uint64        // the highest connection counter (hello.generation) of any link; guarded by mu
 	arrivals     *rate.Limiter // limits new links; guarded by mu
@@ -43,15 +43,15 @@ type peer struct {
 	questions    *rate.Limiter // limits how often the peer is asked for the founding book; guarded by mu
 	blockedUntil time.Time     // the peer is blocked until then; guarded by mu
 	penalty      pace.Backoff  // how long the next offence blocks the peer; guarded by mu
-	replaced     *rate.Limiter // how often the peer may replace a link before this node's key seems in use twice; guarded by mu
-	returns      *rate.Limiter // how often its previous process may reconnect before its key seems in use twice; guarded by mu
+	replaced     *rate.Limiter // if the peer replaces links faster, another process may have this node's key; guarded by mu
+	returns      *rate.Limiter // if the peer's previous process reconnects faster, two processes have its key; guarded by mu
 	former       uint64        // random ID of the peer's previous process; guarded by mu
 	stopped      bool          // no more links are accepted; guarded by mu
 	changed      time.Time     // when the peer last connected or disconnected; guarded by mu
 	cancelDial   func()        // aborts the current attempt to reach the peer, or does nothing; guarded by mu
 
-	resolved []netip.AddrPort // addresses that its name last resolved to; guarded by mu
-	seen     netip.AddrPort   // address of its last link, or zero; guarded by mu
+	resolved []netip.AddrPort // addresses that the peer's host name last resolved to; guarded by mu
+	seen     netip.AddrPort   // remote address of the peer's last link, or zero; guarded by mu
 
 	counters
 	notices notices
@@ -110,7 +110,7 @@ type refusal struct {
 	reason string
 }
 
-// crowding refuses a peer that connects too often.
+// crowding is the refusal for a peer that connects too often.
 var crowding = &refusal{codePenalty, "too many connections"}
 
 // adopt makes l the peer's link and returns the replaced one, if any, or why l is refused.
@@ -154,14 +154,14 @@ func (p *peer) currentLink() *link {
 	return p.link
 }
 
-// sinceChange returns how long the peer has been connected, or not.
+// sinceChange returns the time since the peer last connected or disconnected.
 func (p *peer) sinceChange() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return time.Since(p.changed)
 }
 
-// nextGeneration returns the generation for a connection that this node opens.
+// nextGeneration returns the connection counter (hello.generation) for a connection that this node opens.
 func (p *peer) nextGeneration() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,7 +15,7 @@ const (
 	protocol3 = "foxmq-gossip/3"
 )
 
-// protocols has all of them, the preferred one first.
+// protocols lists the supported ALPN names, the preferred one first.
 var protocols = []string{protocol3, protocol2}
 
 // tooOld is the log message about a peer whose FoxMQ release does not support the cluster's machine level.
@@ -40,10 +40,10 @@ func (t *Transport) Raise() {
 	}
 }
 
-// outdated refuses a program that cannot follow the cluster.
+// outdated is the refusal for a peer whose release does not support the cluster's machine level.
 var outdated = &refusal{codeRefused, "the cluster needs a newer program"}
 
-// closeIfTooOld ends the peer's connection if its program cannot follow the cluster.
+// closeIfTooOld ends the peer's connection if the peer's release does not support the cluster's machine level.
 func (p *peer) closeIfTooOld() {
 	p.mu.Lock()
 	l := p.link
@@ -54,7 +54,7 @@ func (p *peer) closeIfTooOld() {
 	}
 }
 
-// isTooOld reports whether the other end's program cannot follow the cluster.
+// isTooOld reports whether the release at the other end of l does not support the cluster's machine level.
 func (t *Transport) isTooOld(l *link) bool { return t.raised.Load() && l.protocol < 3 }
 
 // protocolOf returns the number of a connection's protocol.

@@ -16,7 +16,7 @@ const MaxRequest = 64 << 10
 // maxRefusal limits the text of a refusal, in bytes.
 const maxRefusal = 256
 
-// ErrNotConnected means that the peer cannot be asked.
+// ErrNotConnected means that a request cannot be sent, because there is no connection to the peer.
 var ErrNotConnected = errors.New("peer is not connected")
 
 // errAnswer is wrapped by errors about a malformed answer.
@@ -29,7 +29,7 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return fmt.Sprintf("refused by peer: %q", e.Text) }
 
-// Refusal returns the text, for callers that detect the error by this method.
+// Refusal returns the peer's reason. The method lets package rpc recognise this error without importing this package.
 func (e *RefusedError) Refusal() string { return e.Text }
 
 // The first byte of an answer.
@@ -93,17 +93,17 @@ func newAnswer(ctx context.Context, stream *quic.Stream) *answer {
 	return a
 }
 
-// ask sends the request and reads whether it is answered.
+// ask sends the request and reads the first byte of the answer, which says whether the peer answers or refuses.
 func (a *answer) ask(request []byte) error {
 	frame := append(beginFrame(make([]byte, 0, frameHeader+len(request))), request...)
 	if _, err := a.stream.Write(endFrame(frame)); err != nil {
-		return a.reason("say request", err)
+		return a.reason("send request", err)
 	}
 	if err := a.stream.Close(); err != nil {
-		return a.reason("say request", err)
+		return a.reason("send request", err)
 	}
 	if err := readStatus(a.stream); err != nil {
-		return a.reason("hear answer", err)
+		return a.reason("read answer", err)
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func readRefusal(r io.Reader) error {
 	case err != nil:
 		return err
 	case len(text) > maxRefusal:
-		return fmt.Errorf("%w: endless refusal", errAnswer)
+		return fmt.Errorf("%w: the reason for the refusal is too long", errAnswer)
 	}
 	return &RefusedError{strings.ToValidUTF8(string(text), "\uFFFD")}
 }

@@ -15,17 +15,17 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Roster lists the nodes that a transport connects to, and who handles their messages and requests.
+// Roster lists the nodes that a transport connects to, and the Handler and Server for their messages and requests.
 type Roster struct {
 	// Epoch is the number of the hashgraph whose messages are exchanged. Domain is signed along with each of its events, so that they
 	// are invalid in any other hashgraph.
 	Epoch  uint64
 	Domain event.Domain
-	// Peers may connect, and are dialled if they have an address. Methods, Handler and Server identify them by their index here.
-	// Their keys are distinct; one of them may be this node's.
+	// Peers are the nodes that may connect; those with an address are also dialled. The methods of View, Handler and Server identify a peer by
+	// its index in this slice. The keys are distinct; one of them may be this node's.
 	Peers []membership.Member
-	// Members is how many peers, from the start of Peers, exchange messages. The others only send and answer requests, and the
-	// Handler is not told about them.
+	// Members is the number of peers, at the start of Peers, that exchange messages. The remaining peers only send and answer requests, and
+	// the Handler is not told about them.
 	Members int
 	Handler Handler
 	Server  Server // nil: requests are refused
@@ -46,8 +46,8 @@ type role struct {
 
 func (s *role) member() bool { return s.index < s.Members }
 
-// SetRoster replaces the roster, before Run or while it runs. Connections to peers that are in both rosters stay. If the handler
-// changes, the new one is told of those connections, and the old one's methods must no longer block.
+// SetRoster replaces the roster, before or during Run. Connections to peers that are in both rosters stay open. If the handler changes, the
+// new handler's Connected is called for those connections, and the old handler's methods must no longer block.
 func (t *Transport) SetRoster(r Roster) *View {
 	t.rosterMu.Lock()
 	defer t.rosterMu.Unlock()

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Limits on concurrent requests. Each peer may have peerRequests open. One of them is always served; beyond that, all peers together
-// may have moreRequests served. So no peer can keep another from asking.
+// Limits on concurrent requests. Each peer may have peerRequests open. One request of each peer is always served; in addition, up to
+// moreRequests are served for all peers together. So no peer can keep another's requests from being served.
 const (
 	peerRequests = 2
 	moreRequests = 2
@@ -66,7 +66,7 @@ func (p *peer) serveRequests(l *link) {
 	}
 }
 
-// mayAsk waits until the peer may ask again, and reports whether the connection still exists.
+// mayAsk waits until the rate limit allows another request from the peer. It returns false if the connection ends first.
 func (p *peer) mayAsk(conn *quic.Conn) bool {
 	delayed := false
 	for {
@@ -118,7 +118,7 @@ func (p *peer) serveStream(conn *quic.Conn, stream *quic.Stream, serve func([]by
 	p.requestsServed.Add(1)
 }
 
-// readRequest reads a request, which must be all that the stream has. Its error wraps errRequest if it is malformed.
+// readRequest reads a request, which must be the only data on the stream. If the request is malformed, the error wraps errRequest.
 func readRequest(r io.Reader) ([]byte, error) {
 	request, err := readFrame(r, MaxRequest)
 	var frame *frameError
@@ -131,7 +131,7 @@ func readRequest(r io.Reader) ([]byte, error) {
 	var more [1]byte
 	switch n, err := io.ReadFull(r, more[:]); {
 	case n > 0:
-		return nil, fmt.Errorf("%w: bytes behind it", errRequest)
+		return nil, fmt.Errorf("%w: extra bytes after the request", errRequest)
 	case !errors.Is(err, io.EOF):
 		return nil, err
 	}

@@ -17,8 +17,8 @@ type counters struct {
 // Stats describes incoming connections. The counts are since the start.
 type Stats struct {
 	Inbound    int    // incoming connections and handshakes in progress
-	TurnedAway uint64 // connections refused for lack of room; a correct peer tries again
-	Reserved   uint64 // connections accepted only because room is reserved for members' addresses
+	TurnedAway uint64 // connections refused because of the limits on incoming connections; a correct peer tries again
+	Reserved   uint64 // connections from members' addresses that fell back on their reserve, as the general limit was reached
 	Strangers  uint64 // handshakes with a key that is not another member's
 
 	// Doubles counts how often another process with this node's key was seen. While there is one, it is seen about
@@ -28,7 +28,7 @@ type Stats struct {
 	DoubleSeen time.Time // when such a process was last seen; zero: never
 }
 
-// Stats returns the figures that are not about one peer.
+// Stats returns the statistics of the transport as a whole. Peers returns those of each peer.
 func (t *Transport) Stats() Stats {
 	s := Stats{
 		Inbound: t.entrance.inbound(), TurnedAway: t.turnedAway.Load(), Reserved: t.reserved.Load(),
@@ -45,7 +45,7 @@ type PeerStatus struct {
 	Member     int
 	Addr       string // the address in the address book
 	Connected  bool
-	For        time.Duration // how long it has been connected, or not
+	For        time.Duration // time since the peer last connected or disconnected
 	Protocol   int           // version of foxmq-gossip, 2 or 3; 0 if not connected
 	RemoteAddr string        // the address of the connection; "" if not connected
 	RTT        time.Duration // smoothed round-trip time, 0 if unknown
@@ -57,14 +57,14 @@ type PeerStatus struct {
 	Overflows               uint64 // times that the queue overflowed
 	Malformed               uint64 // connections closed because of malformed messages
 	Breaches                uint64 // connections closed because of messages that no correct peer sends
-	Crowdings               uint64 // times that it was blocked because it connected too often
+	Crowdings               uint64 // times that the peer was blocked because it connected too often
 
 	Doubles  uint64        // times that two processes with the peer's key were seen
 	KeptAway time.Duration // how long the peer is still blocked because it misbehaved
 
 	RequestsServed  uint64 // requests of the peer that were answered
 	RequestsRefused uint64 // requests that were refused, or whose answer was cut off
-	RequestsDelayed uint64 // requests that were delayed because it asks too often
+	RequestsDelayed uint64 // requests that were delayed because the peer sends them too often
 	BytesServed     uint64 // size of all answers and refusals, including incomplete ones
 }
 

@@ -56,8 +56,8 @@ func (t *Transport) memberTLS(remote net.Addr) *tls.Config {
 	})
 }
 
-// describe returns log fields about a node with a wrong key. If it is a foxmq node, the name in its certificate is the hash of its
-// address book, but anybody can claim that name.
+// describe returns log fields about a node with a wrong key. A foxmq node puts the hash of its founding book into its certificate as the
+// name, so that name is logged too; it is not verified.
 func (t *Transport) describe(who tlsutil.Peer, remote net.Addr) []zap.Field {
 	return []zap.Field{
 		zap.Stringer("remote_addr", remote),

@@ -207,9 +207,9 @@ func (t *Transport) resetKey() (*quic.StatelessResetKey, error) {
 	return &key, nil
 }
 
-// Receive windows in bytes. They start large, so that a few events need not wait for them to grow on a long-distance
-// connection, and are limited so that a peer from which nobody reads does no harm. A connection's window is that of four streams, so
-// two unread answers leave enough of it for messages and for the peer's own requests.
+// QUIC receive windows in bytes. They start large, so that on a long-distance connection a burst of events need not wait for them to grow.
+// They are capped, which bounds the memory for data that this node does not read. A connection's window is that of four streams, so two
+// unread answers leave enough of it for messages and for the peer's own requests.
 const (
 	initialStreamWindow = 2 << 20
 	maxStreamWindow     = 4 << 20
@@ -220,7 +220,7 @@ const (
 // MTU of some tunnels; larger sizes are discovered later in either case.
 const smallestPacket = 1200
 
-// quicConfig returns the configuration of a connection on which the other side may open that many streams.
+// quicConfig returns the configuration of a connection on which the remote node may open the given number of streams (-1: none).
 func (t *Transport) quicConfig(streams int64) *quic.Config {
 	return &quic.Config{
 		InitialPacketSize:              smallestPacket,
@@ -241,8 +241,8 @@ func (t *Transport) quicConfig(streams int64) *quic.Config {
 // encoded once. Send returns false if the message is lost, because the peer is not connected or its queue overflowed and was
 // dropped.
 //
-// peer.send writes the message, unless it is small and the queue is empty; then it is written at once. At the other end,
-// peer.receive passes it to the Handler. Both are in messages.go.
+// A small message is written at once if the queue is empty; otherwise the goroutine peer.send writes it. At the other end, peer.receive
+// passes it to the Handler. Both are in messages.go.
 func (v *View) Send(to int, m *event.Message) bool {
 	p := v.peer(to)
 	return p != nil && p.push(v.t.outgoing(m, v.roster.Epoch))

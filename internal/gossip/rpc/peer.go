@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// kind is the first byte of a request that is a question. The name, a space and the arguments follow.
+// kind is the first byte of a gossip request that carries a question. The question's name, a space and the JSON arguments follow.
 const kind = '?'
 
 // Bounds on an answer. Objects are counted because "{}" takes a hundred times its size once it is decoded.
@@ -36,8 +36,8 @@ const olderFor = 5 * time.Second
 // ErrOlder means that the member's program does not know the question.
 var ErrOlder = errors.New("the node runs an older release")
 
-// lane identifies a queue of questions to and from one member. Urgent questions have their own lane. Questions in one lane wait for
-// each other.
+// lane identifies a queue of questions to and from one member. Each member has two lanes: one for urgent questions (see DefineUrgent) and
+// one for all others. Questions in one lane wait for each other.
 type lane struct {
 	member int
 	urgent bool
@@ -45,14 +45,14 @@ type lane struct {
 
 // peer is the state of a lane.
 type peer struct {
-	asking chan struct{} // capacity 1: one question at a time, so that slow ones leave a request stream free for fetching checkpoints
+	asking chan struct{} // capacity 1: only one question is sent at a time, so slow ones leave a stream free for fetching checkpoints
 	older  time.Time     // when the peer last turned out not to support questions; guarded by asking
 
 	serving sync.Mutex
-	used    pace.Meter // how far the peer's questions are over their share of the time; guarded by serving
+	used    pace.Meter // charged with the time spent on the peer's questions, to enforce timeShare; guarded by serving
 }
 
-// peer returns the state of the lane that a request takes.
+// peer returns the state of the lane that a request to or from the member belongs to.
 func (m *Members) peer(member int, request []byte) *peer {
 	name, _, _ := bytes.Cut(request[1:], []byte(" "))
 	l := lane{member, m.urgent[string(name)]}
@@ -96,8 +96,8 @@ func (m *Members) exchange(ctx context.Context, member int, name string, args, i
 	return fmt.Errorf("%.200s", e.Error)
 }
 
-// objects returns an upper bound for the number of elements in a JSON text that can be decoded into structs: the commas outside of
-// strings that do not separate fields.
+// objects returns an upper bound on the number of objects that decoding a JSON text creates. Outside of strings, it counts opening braces
+// and commas, and subtracts one for each colon, so that the fields of an object do not count.
 func objects(text []byte) (n int) {
 	most, quoted := 0, false
 	for i := 0; i < len(text); i++ {

@@ -1,5 +1,5 @@
-// Package rpc lets a node ask the members of its cluster for what only they know, such as the addresses of their clients. Questions
-// and answers are JSON, and travel as gossip requests (docs/wire.md). They never touch the ordered stream.
+// Package rpc lets a node ask the members of its cluster for their local data, such as the addresses of their clients. Questions and
+// answers are JSON, and travel as gossip requests (docs/wire.md). They never touch the ordered stream.
 //
 // An answer comes from a single member and may be false, so the caller must check what it relies on.
 //
@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Timeout is how long an answer is waited for.
+// Timeout is how long a node waits for an answer.
 const Timeout = 3 * time.Second
 
 // Config says who the members are and how they are reached.
@@ -28,7 +28,7 @@ type Config struct {
 	Request func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error)
 }
 
-// Members asks the members and answers them.
+// Members sends questions to the members of the cluster, and answers their questions.
 type Members struct {
 	cfg     Config
 	start   time.Time                                                          // origin of the times in the peers' rate meters
@@ -39,7 +39,7 @@ type Members struct {
 	peers map[lane]*peer // guarded by mu
 }
 
-// New returns Members that know no question yet.
+// New returns a Members without any questions; add them with Define.
 func New(cfg Config) *Members {
 	return &Members{
 		cfg: cfg, start: time.Now(),
@@ -80,7 +80,7 @@ func DefineUrgent[Q, A any](m *Members, name string, answer func(context.Context
 
 type askerKey struct{}
 
-// Asker returns the number of the peer whose question is being answered with that context, or -1 if it is this node's own.
+// Asker returns the number of the peer that sent the question being answered with ctx, or -1 if this node asked itself.
 func Asker(ctx context.Context) int {
 	if member, ok := ctx.Value(askerKey{}).(int); ok {
 		return member
