@@ -26,7 +26,7 @@ const (
 // leastCoinPeriod is the minimum of Config.CoinPeriod.
 const leastCoinPeriod = 3
 
-// NegInf is the round −∞. An event of this round takes no part in elections.
+// NegInf is the round −∞, given to events that take no part in elections (docs/consensus.md, section Rounds).
 const NegInf int64 = math.MinInt64
 
 // ErrJudges is returned by [Engine.Err] if a round has fewer judges than a supermajority. The engine then stops
@@ -37,21 +37,21 @@ var ErrJudges = errors.New("a round has fewer judges than a supermajority")
 // their defaults.
 type Config struct {
 	Members int // nodes in the address book, 1 to event.MaxMembers
-	// CoinPeriod makes every CoinPeriod-th round of voting a coin round, in which no fame is decided; default 5. The
-	// minimum is 3, because the shortcuts in election.go (addCandidate, decideUnanimous) need a majority of second votes
-	// before the first coin round.
+	// CoinPeriod makes every CoinPeriod-th round of voting a coin round: it decides no election, and a voter that finds no supermajority votes
+	// at random. Default 5. The minimum is 3, because the shortcuts in election.go (addCandidate, decideUnanimous) rely on the second round of
+	// voting following the majority.
 	CoinPeriod int
-	// TallyOnly disables deciding on unanimous first votes. The results are the same, but come later. It is for tests
-	// that compare the two. All members of a cluster must use the same setting: docs/decisions/0004.
+	// TallyOnly disables the shortcut that ends an election when all members agree in its first round of voting. The results are the same, but
+	// come later. Tests use it to compare the two. All members must use the same setting: docs/decisions/0004.
 	TallyOnly bool
-	// Alone decides a round as soon as it has a witness, if the cluster has only one member: no other member could vote
-	// against it. The results are the same, but come one event sooner.
+	// Alone makes a cluster of one member decide a round with the round's first event, since no other member could vote against that event.
+	// The results are the same, but come one event sooner.
 	Alone bool
-	// An event is ancient (too old to be ordered) if born before all judges of the last RoundsKept decided rounds; default 26.
+	// An event is ancient (too old to be ordered) if its birth round is below those of all judges of the last RoundsKept rounds; default 26.
 	RoundsKept int
 	// SnapshotEvery adds a snapshot to every round whose number is a multiple of it; 0 disables snapshots.
 	SnapshotEvery uint64
-	Mutation      Mutation
+	Mutation      Mutation // a bug to plant; only for tests
 	Observer      Observer // nil outside of tests
 }
 
@@ -62,7 +62,7 @@ type Round struct {
 	Judges  []event.ID     // sorted by creator
 	Events  []Ordered      // in their final order
 	Stale   []*event.Event // unordered events that became ancient (too old) with this round, in insertion order
-	Ancient uint64         // events with a birth round below this are ancient from now on
+	Ancient uint64         // from now on, events are ancient if their event.Event.BirthRound is below this
 	// Snapshot is the engine's state after this round and before the next. It is nil unless Config.SnapshotEvery
 	// selects the round.
 	Snapshot *Snapshot
@@ -74,11 +74,11 @@ type Ordered struct {
 	Time  int64 // time of the first transaction, ns since 1970; transaction i has Time + i·1000
 }
 
-// Preview describes an event that has not been created yet.
+// Preview describes an event that has not been created yet. docs/consensus.md, section Seeing, defines "see" and "strongly see".
 type Preview struct {
 	Round    int64 // the event's round, or NegInf if it would have none
 	Advances bool  // its round is above that of its self-parent, or it has no self-parent
-	Echoes   int   // number of creators, its own included, whose witness of that round it would see
+	Echoes   int   // number of members, the creator included, whose witness (first event) of that round the event would see
 	Near     int   // like Echoes, but a witness of the previous round counts too
-	Electors int   // number of creators whose witness of the previous round it would strongly see, if it advances
+	Electors int   // if Advances: number of members whose witness of the previous round the event would strongly see
 }

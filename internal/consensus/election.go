@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// election decides which witnesses (each member's first event in a round) of the pending round are famous, that is, seen early by most
-// members. The pending round is the first undecided one; witnesses of later rounds vote.
+// election decides which witnesses (each member's first event in a round) of the pending round, the first undecided one, are famous: seen
+// early by most members. Witnesses of later rounds vote. docs/consensus.md defines the terms in sections Seeing and Fame.
 type election struct {
 	round      int64
 	candidates []candidate
@@ -14,7 +14,7 @@ type election struct {
 	voters     int32 // number of witnesses of later rounds so far
 	highest    int64 // highest round of any witness so far
 
-	first       [][]int32 // by member: its voters of the round after the pending one, which cast the first votes
+	first       [][]int32 // by member: its voters in the round after the pending one; their votes are called first votes
 	firstVoters int       // members with at least one first vote
 }
 
@@ -103,12 +103,12 @@ func (l *election) addFirstVoter(v *vertex) {
 	l.first[v.creator] = append(l.first[v.creator], v.voter)
 }
 
-// decideUnanimous decides the candidates on which every member's first vote is the same. No later tally can differ: most
-// of any voter's electors (see findElectors) belong to correct members, and each of these has only one witness, which has voted already.
+// decideUnanimous decides the candidates on which every member's first vote is the same. No later count can differ: most votes that a later
+// voter counts (see findElectors) come from correct members, and each of these has only one first vote, which is already known.
 //
-// If a member that forked has voted both ways, either vote counts. Waiting for a tally instead could block the cluster: a
-// member that does not know the fork decides the round and creates its next events in the round after it, and a member
-// that knows the fork could not insert those.
+// If a member that forked has voted both ways, either vote counts. Waiting for the next round's count instead could block the cluster: a
+// member that does not know the fork decides the round and creates its next events in the round after it, and a member that knows the fork
+// could not insert those events.
 func (e *Engine) decideUnanimous() {
 	l := &e.election
 	needed := e.members
@@ -160,8 +160,8 @@ func (e *Engine) vote(h handle) {
 	}
 }
 
-// voteByTally votes like the majority of the electors. If a supermajority of them agrees, the candidate is decided. In a
-// coin round nothing is decided, and without a supermajority the vote is the voter's coin.
+// voteByTally casts v's vote like the majority of its electors (see findElectors). If a supermajority agrees, the candidate is decided. In
+// a coin round (see Config.CoinPeriod) nothing is decided, and without a supermajority the vote is the random bit in v's event.
 func (e *Engine) voteByTally(v *vertex, c *candidate, distance int64) {
 	yes := 0
 	for _, voter := range e.scratch.voters {
@@ -218,7 +218,7 @@ func (e *Engine) firstVote(h, candidate handle) bool {
 	return e.sees(h, candidate)
 }
 
-// sees reports whether the vertex sees the candidate, rather than no or another witness of that creator and round.
+// sees reports whether the vertex h sees the candidate. It does not if it sees no witness of that creator and round, or another one.
 func (e *Engine) sees(h, candidate handle) bool {
 	c := &e.vertices[candidate]
 	w := e.row(h, firstSee)[c.creator]
@@ -228,8 +228,8 @@ func (e *Engine) sees(h, candidate handle) bool {
 	return w == candidate
 }
 
-// electJudges returns the judges of the decided round, by creator. They are its famous witnesses; if a creator that forked
-// has several, the one with the lowest ID.
+// electJudges returns the judges of the decided round, sorted by creator. They are the round's famous witnesses; of a creator that forked
+// and has several, only the one with the lowest ID is a judge.
 func (e *Engine) electJudges() []handle {
 	var judges []handle
 	for i := range e.election.candidates {

@@ -23,7 +23,7 @@ type Engine struct {
 
 	pending  uint64     // the round being elected; those below it are decided
 	judges   []event.ID // judges of the latest decided round, by creator; empty if no round of this graph is decided
-	births   []uint64   // lowest birth round of the judges of each round kept; the last entry is for pending − 1
+	births   []uint64   // for each round within Config.RoundsKept, up to pending − 1: the lowest birth round of its judges
 	ancient  uint64     // events with a birth round below this are ancient
 	last     int64      // consensus time of the last transaction, ns since 1970
 	election election
@@ -85,8 +85,8 @@ func (e *Engine) Insert(ev *event.Event) []Round {
 	return e.advance()
 }
 
-// Resume returns the rounds that a restored engine can decide without further events, in order. Such rounds exist if one event
-// decided them together with the round of the snapshot.
+// Resume returns the rounds that a restored engine can decide without further events, in order. Such rounds exist if the event that decided
+// the snapshot's round also decided later rounds.
 func (e *Engine) Resume() []Round { return e.advance() }
 
 // advance decides all rounds that the known events decide.
@@ -160,15 +160,15 @@ func (e *Engine) Ordered(id event.ID) bool {
 	return ok && (h.vertex == 0 || e.vertices[h.vertex].ordered)
 }
 
-// RoundOf returns an event's round given the latest decided round, or NegInf if the event is unknown or has none.
+// RoundOf returns an event's round, or NegInf if the event is unknown or has none. The result may change whenever a round is decided.
 func (e *Engine) RoundOf(id event.ID) int64 { return e.vertices[e.held[id].vertex].round }
 
 // Witness reports whether the event is a witness: its creator's first event in a round.
 func (e *Engine) Witness(id event.ID) bool { return e.witness(e.held[id].vertex) }
 
-// recompute recomputes all vertices, parents first, after the judges have changed. It also releases the vertices that are
-// no longer needed and removes the links to them. That does not affect the result: their round is −∞ for good, and all
-// their ancestors are ordered or ancient too.
+// recompute recomputes all vertices, parents first, after the judges have changed. It also releases the vertices that are no longer needed
+// and removes the links to them. That does not affect the result: such vertices will never take part in an election again, and all their
+// ancestors are ordered or ancient too.
 func (e *Engine) recompute() {
 	e.election.reset(e.pending)
 	kept, gone := e.active[:0], len(e.free)

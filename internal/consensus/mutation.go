@@ -7,14 +7,14 @@ type Mutation uint8
 // Available mutations.
 const (
 	NoMutation               Mutation = iota
-	TallyAtVoter                      // electors are those of the voter, not of the event that opened its round
+	TallyAtVoter                      // a voter counts the witnesses that it strongly sees itself; see findElectors
 	ParentlessAlwaysRound1            // an event without parents has round 1 even after round 1 was decided
 	SignatureTieBreak                 // the last tie-break is the signature, which may differ between nodes
-	CoinByteTest                      // the coin is "byte is not 0" instead of one bit, so it is nearly always YES
-	RetainedGeneration                // generations count ancestors that some nodes no longer hold
-	RecomputeSparesAllJudges          // judges are not recomputed after a round is decided
+	CoinByteTest                      // a voter's random vote is "byte is not 0" instead of one bit, so it is nearly always YES
+	RetainedGeneration                // the tie-break by depth in the graph counts ancestors that some nodes no longer hold
+	RecomputeSparesAllJudges          // the judges' rounds are not recomputed after a round is decided
 	TwoThirdsNotMore                  // a supermajority is at least 2n/3 instead of more than 2n/3
-	UnanimousButOne                   // unanimous first votes may lack one member
+	UnanimousButOne                   // decideUnanimous decides although one member's first vote is missing or differs
 )
 
 // skipsRecompute implements RecomputeSparesAllJudges. A restored engine always recomputes, because it has no earlier values.

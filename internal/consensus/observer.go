@@ -2,16 +2,16 @@ package consensus
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// Observer receives an engine's intermediate results, so that tests can check invariants that hold for every graph with at
-// most f faulty members. Its methods must not call the engine.
+// Observer receives an engine's intermediate results, so that tests can check invariants that hold for every graph with at most f faulty
+// members. Its methods must not call the engine. docs/consensus.md defines the terms in sections Seeing and Fame.
 type Observer interface {
 	// StronglySeen is called when an event strongly sees a witness of the given round and none of its parents does.
 	// Pending is the round being decided.
 	StronglySeen(pending uint64, round int64, witness *event.Event)
-	// Tally is called when a voter counts the votes of its electors.
+	// Tally is called when a voter counts the votes of the previous round's witnesses (its electors).
 	Tally(voter *event.Event, electors int)
-	// Fame is called when a candidate of the pending round is decided. Distance is how many rounds later the deciding
-	// voter is, or 0 if the candidate was inserted too late to be famous.
+	// Fame is called when it is decided whether a witness of the pending round is famous. Distance is the deciding voter's round minus the
+	// pending round, or 0 if no vote was needed, as for a candidate that was inserted too late to be famous.
 	Fame(pending uint64, candidate *event.Event, famous bool, distance int64)
 }
 

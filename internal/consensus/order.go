@@ -12,8 +12,8 @@ import (
 // txStep is the minimum difference, in ns, between the consensus times of two transactions.
 const txStep = 1000
 
-// never is the entry in the table of times (see receive) for a judge that does not descend from the
-// event. It is higher than any event's time, which fits into 63 bits.
+// never is the entry in the table of times (see receive) for a judge that does not descend from the event. It is higher than any event's
+// time, since those fit into 63 bits.
 const never = math.MaxUint64
 
 // received is an event that is being ordered.
@@ -27,9 +27,9 @@ type received struct {
 // receive returns the unordered events that are ancestors of all judges (the famous witnesses of the decided round), in the order of
 // insertion. The result is valid until the next call.
 //
-// For each vertex and judge it computes the time of the judge's oldest self-ancestor that descends from the vertex. It
-// starts with the judge's self-ancestors and passes their times from children to parents, keeping the minimum. Time
-// increases along a self-chain, so the minimum belongs to the oldest self-ancestor.
+// For each vertex and judge it computes when the judge's creator first had the vertex: the time of the oldest event that descends from the
+// vertex, among the judge and its creator's earlier events. It starts with the times of those events and passes them from children to
+// parents, keeping the minimum. Time increases along one creator's events, so the minimum belongs to the oldest.
 func (e *Engine) receive(judges []handle) []received {
 	n := len(judges)
 	size := len(e.vertices) * n
@@ -81,7 +81,7 @@ func (e *Engine) order(set []received, judges []event.ID) []Ordered {
 	return list
 }
 
-// findGenerations computes each event's depth within the set. Older events do not count, because not all members hold them.
+// findGenerations computes each event's depth within the set. Ancestors outside the set do not count, since not all members hold them.
 func (e *Engine) findGenerations(set []received) {
 	for i := range set {
 		h := set[i].vertex
@@ -123,8 +123,8 @@ func xor(a, b event.ID) event.ID {
 // median returns the median time, the later one if there are two. It is the consensus time unless order has to raise it.
 func (r *received) median() uint64 { return r.times[len(r.times)/2] }
 
-// before compares two events by median time, then by the other times from the median outwards, then by generation, then by
-// whitened ID.
+// before compares two events by median time, then by the other times from the median outwards, then by generation (see findGenerations),
+// then by key (see whiten).
 func (e *Engine) before(a, b received) int {
 	n := len(a.times)
 	for i := range n {

@@ -2,7 +2,7 @@ package consensus
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// computeVertex computes a vertex's round and its rows (tables of what it sees of each member; see slab.go) from those of its parents.
+// computeVertex computes a vertex's round and rows (see slab.go) from its parents'. docs/consensus.md, Rounds and Seeing, has the terms.
 func (e *Engine) computeVertex(h handle) {
 	e.mergeParents(h)
 	strong := 0
@@ -42,8 +42,8 @@ func (e *Engine) clearSeen(h handle) {
 	clear(e.row(h, stronglySee))
 }
 
-// round returns the round of a vertex. The argument strong is the number of members whose witnesses it strongly sees. The
-// order of the cases matters.
+// round returns the round of a vertex. The argument strong is the number of members whose witness (first event of a round) the vertex
+// strongly sees. The order of the cases matters.
 func (e *Engine) round(v *vertex, strong int) int64 {
 	switch {
 	case v.judge && v.parentRound == NegInf:
@@ -63,9 +63,9 @@ func (e *Engine) round(v *vertex, strong int) int64 {
 	return v.parentRound
 }
 
-// see computes which event of each member the vertex sees: of the events that its parents see, the one with the highest
-// round. Of two in the same round it takes the one with the higher generation, but only if both are on the same branch. For
-// its own creator it uses the self-parent, which is what strongly seeing is defined by.
+// see computes which event of each member the vertex sees: of the events that its parents see, the one with the highest round. Of two in
+// the same round it takes the one with the higher generation, but only if both are on the same branch. The firstSee entry for the vertex's
+// own creator comes from the self-parent, as the definition of strongly seeing requires.
 func (e *Engine) see(h handle) {
 	last := e.row(h, lastSee)
 	clear(last)
@@ -91,10 +91,10 @@ func (e *Engine) later(a, b handle) bool {
 		x.round == y.round && x.generation > y.generation && x.firstSelfWitness == y.firstSelfWitness
 }
 
-// seeStrongly finds the witnesses of the parent round that the vertex strongly sees, and returns their number.
+// seeStrongly finds the witnesses of the parents' highest round (the parent round) that the vertex strongly sees, and counts them.
 //
-// The vertex sees a witness through member k if the latest event of k that it sees also sees the witness. For its own
-// creator it uses its own firstSee row, whose entry for the creator is still that of the self-parent.
+// The vertex sees a witness through member k if the latest event of k that the vertex sees also sees that witness. If k is the vertex's
+// creator, the vertex's own firstSee row is used, in which the creator's entry still comes from the self-parent.
 func (e *Engine) seeStrongly(h handle) (strong int) {
 	e.inherit(h)
 	e.countThrough(h)
@@ -113,7 +113,7 @@ func (e *Engine) seeStrongly(h handle) (strong int) {
 	return strong
 }
 
-// inherit copies what is strongly seen by those parents that have the same parent round.
+// inherit marks the witnesses as strongly seen that are strongly seen by a parent with the same parent round as the vertex.
 func (e *Engine) inherit(h handle) {
 	strongly := e.row(h, stronglySee)
 	clear(strongly)

@@ -9,13 +9,13 @@ import (
 // handle is the index of a vertex. Handle 0 means none; its vertex has round −∞, sees nothing and is never modified.
 type handle int32
 
-// vertex is an event that still affects consensus, with the results computed from the judges of the latest decided round.
-// Further results are in its rows in the slab.
+// vertex is an event that still affects consensus, with the results computed from the judges of the latest decided round. Further results
+// are in its rows in the slab. docs/consensus.md defines the terms in sections Rounds and Seeing.
 type vertex struct {
 	event   *event.Event
 	creator int
 	birth   uint64
-	self    handle // self-parent, 0 if not linked
+	self    handle // the creator's previous event (self-parent), 0 if not linked
 	parents int    // number of links in the parents row, which are in the event's order
 
 	round            int64

@@ -7,15 +7,15 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Snapshot is the state from which another engine can continue. Snapshots after the same round are equal on all members
-// except for Events. Of these, only the subset returned by [Snapshot.Common] is equal.
+// Snapshot is the state from which another engine can continue. Snapshots after the same round are equal on all members, except for Events;
+// of those, only the subset that [Snapshot.Common] returns is the same everywhere.
 //
 // Round numbers and consensus time continue when a new graph starts. If Judges and Births are empty, no round of the graph
 // is decided yet, and its first round is Round+1. If Events is empty too, the snapshot is the start of a graph.
 type Snapshot struct {
 	Round  uint64         // the latest decided round, in this graph or an earlier one; 0 if there is none
 	Judges []event.ID     // the judges of that round
-	Births []uint64       // lowest birth round of the judges of each of the latest RoundsKept rounds of this graph
+	Births []uint64       // for each of this graph's last Config.RoundsKept rounds: the lowest event.Event.BirthRound of its judges
 	Time   int64          // consensus time of the last transaction, ns since 1970
 	Events []*event.Event // all events that are not ancient, parents before children
 }
@@ -31,9 +31,9 @@ func (e *Engine) Snapshot() Snapshot {
 	}
 }
 
-// Common returns the events that every member has when it has decided the round: the judges and their ancestors, in the order
-// of Events. The judges' IDs determine them, because an ID is a hash that covers the parents. Which other events a member
-// has depends on when they arrived. An engine that continues without those decides the same once they are inserted again.
+// Common returns the events that every member has when it has decided the round: the judges and their ancestors, in the order of Events.
+// The judges' IDs determine this set, because an ID is a hash that covers the parents. Which other events a member has depends on when they
+// arrived. An engine that is restored without those other events decides the same rounds once they are inserted again.
 func (s *Snapshot) Common() []*event.Event {
 	indexOf := make(map[event.ID]int, len(s.Events))
 	for i, ev := range s.Events {
@@ -91,7 +91,7 @@ func Restore(cfg Config, s Snapshot) (*Engine, error) {
 // find returns the vertices of a snapshot's judges.
 func (e *Engine) find(ids []event.ID) ([]handle, error) {
 	if (len(ids) == 0) != (len(e.births) == 0) {
-		return nil, fmt.Errorf("%d judges, births of the judges of %d rounds", len(ids), len(e.births))
+		return nil, fmt.Errorf("%d judges, but %d birth rounds; either both or neither must be 0", len(ids), len(e.births))
 	}
 	judges := make([]handle, len(ids))
 	for i, id := range ids {

@@ -24,7 +24,7 @@ func (e *Engine) add(ev *event.Event) handle {
 	return h
 }
 
-// parent returns the parent that an event claims, if it is held and matches the claim.
+// parent returns the event that claim, an entry of child.Parents, refers to, if the engine holds that event and it matches the claim.
 func (e *Engine) parent(child *event.Event, claim *event.Parent) heldEvent {
 	if p := e.held[claim.ID]; linked(p.event, child, claim) {
 		return p
@@ -32,7 +32,7 @@ func (e *Engine) parent(child *event.Event, claim *event.Parent) heldEvent {
 	return heldEvent{}
 }
 
-// linked reports whether p matches the child's claim about a parent. The argument p is the event with the claimed ID, or nil.
+// linked reports whether p matches the child's claim about a parent, and is older than the child if both have one creator. p may be nil.
 func linked(p, child *event.Event, claim *event.Parent) bool {
 	if p == nil || p.Creator != claim.Creator || p.Seq != claim.Seq || p.BirthRound != claim.BirthRound {
 		return false

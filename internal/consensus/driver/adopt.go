@@ -18,17 +18,17 @@ import (
 //     can be changed, because an ID is a hash over the payload and the parents.
 //   - The other Events are not covered. If some of their parents were omitted, the receiver would compute other rounds for
 //     them, so it drops them all and fetches them from its peers, like later events. The order of arrival does not matter.
-//   - Gaps mark events that this node must not use as parents yet, because others may be unable to insert them. The receiver
+//   - Gaps mark events with a missing ancestor, which are not used as parents yet because others may be unable to insert them. The receiver
 //     sets all gaps to 0: every node that decides the round has to insert the ancestors of its judges anyway.
-//   - Last holds at most one event of each creator, signed by it, none of which affects consensus any more. If one is omitted,
-//     the receiver cannot report it to its creator after that has lost its data; but the creator asks other members too. The
-//     receiver's own last event is reported by n−f members and added with AddLast. A forged event can only be on the
-//     forger's own chain.
+//   - Last holds at most one signed event of each creator; none of them affects consensus any more. If one is omitted, the
+//     receiver cannot report it to a creator that has lost its data; but that creator asks other members too. The
+//     receiver's own last event is reported by n−f members and added with AddLast. Because of the signatures, a faulty
+//     peer can only invent events of its own.
 //   - Signatures are not part of IDs. The receiver verifies them with EachEvent.
 
-// Check returns an error if the snapshot is malformed for a cluster of the given size. It must be called before the
-// snapshot is used. It accepts snapshots of decided rounds and those made by Beginning. It does not verify that the
-// snapshot belongs to the cluster; the Anchor is for that.
+// Check returns an error if the snapshot is malformed for a cluster of the given size. It must be called before the snapshot is used. It
+// accepts snapshots of decided rounds and those made by Beginning. It does not verify that the snapshot belongs to the cluster; Adopt does
+// that, by comparing the Anchor.
 func (s *Snapshot) Check(members int) error {
 	check := s.checkRound
 	if s.begins() {
@@ -52,7 +52,7 @@ func (s *Snapshot) checkBeginning(int) error {
 	want := Beginning(s.Round, s.Time)
 	want.Last = s.Last
 	if s.Round > maxNumber || s.Time < 0 || s.Time > maxNumber || !bytes.Equal(s.Append(nil), want.Append(nil)) {
-		return bad("no judges of round %d, and more than a beginning after it", s.Round)
+		return bad("round %d has no judges, but the snapshot is not that of an empty graph", s.Round)
 	}
 	return nil
 }
@@ -78,13 +78,13 @@ func (s *Snapshot) checkNumbers() error {
 	case s.Round == 0 || s.Round > maxNumber || s.Time < 0 || s.Time > maxNumber:
 		return bad("round %d or time %d out of range", s.Round, s.Time)
 	case len(births) == 0 || len(births) > maxBirths || uint64(len(births)) > s.Round || !slices.IsSorted(births):
-		return bad("births of %d rounds", len(births))
+		return bad("invalid list of birth rounds with %d entries", len(births))
 	case births[0] == 0 || births[len(births)-1] > s.Round:
-		return bad("births from %d to %d", births[0], births[len(births)-1])
+		return bad("birth rounds %d to %d out of range", births[0], births[len(births)-1])
 	case len(thresholds) != margin || !slices.IsSorted(thresholds) || thresholds[margin-1] != births[0]:
-		return bad("thresholds %d, births from %d on", thresholds, births[0])
+		return bad("ancient thresholds %d do not match the lowest birth round %d", thresholds, births[0])
 	case len(s.Gaps) > len(s.Events):
-		return bad("%d gaps of %d events", len(s.Gaps), len(s.Events))
+		return bad("%d gap entries for only %d events", len(s.Gaps), len(s.Events))
 	}
 	return nil
 }
@@ -96,13 +96,13 @@ func (s *Snapshot) checkEvents(members int) (map[event.ID]int, error) {
 		index[e.ID()] = i
 		switch {
 		case e.Creator >= members:
-			return nil, bad("event %v is by nobody", e.ID())
+			return nil, bad("the creator of event %v is not a member", e.ID())
 		case e.BirthRound < s.Births[0] || e.BirthRound > s.Round+1:
 			return nil, bad("event %v born in round %d, not from %d to %d", e.ID(), e.BirthRound, s.Births[0], s.Round+1)
 		}
 	}
 	if len(index) < len(s.Events) {
-		return nil, bad("%d events, %d of them twice", len(s.Events), len(s.Events)-len(index))
+		return nil, bad("%d events, %d of them duplicates", len(s.Events), len(s.Events)-len(index))
 	}
 	for i, e := range s.Events {
 		for k := range e.Parents {
@@ -117,7 +117,7 @@ func (s *Snapshot) checkEvents(members int) (map[event.ID]int, error) {
 
 func (s *Snapshot) checkJudges(members int, index map[event.ID]int) error {
 	if len(s.Judges) < event.Members(members).Quorum() {
-		return bad("%d judges of %d members", len(s.Judges), members)
+		return bad("only %d judges in a cluster of %d members", len(s.Judges), members)
 	}
 	last := -1
 	for _, id := range s.Judges {
@@ -133,8 +133,8 @@ func (s *Snapshot) checkJudges(members int, index map[event.ID]int) error {
 	return nil
 }
 
-// Anchor returns a hash of the part of the snapshot that is the same on all members that decided the round (see above). It is
-// the SHA-256 of the encoding up to Events, followed by the IDs of the judges and their ancestors in ascending order.
+// Anchor returns a hash of the part of the snapshot that is the same on all members that decided the round (see above). It is the SHA-256
+// of the encoded fields that precede Events, followed by the IDs of the judges and their ancestors in ascending order.
 func (s *Snapshot) Anchor() [sha256.Size]byte {
 	common := s.Common()
 	ids := make([]event.ID, len(common))
@@ -159,7 +159,7 @@ func (s *Snapshot) Adopt(members int, anchor [sha256.Size]byte) (*Snapshot, erro
 		return nil, err
 	}
 	if s.Anchor() != anchor {
-		return nil, bad("not the certified one of round %d", s.Round)
+		return nil, bad("it differs from the certified snapshot of round %d", s.Round)
 	}
 	c := *s
 	c.Events, c.Last = s.Common(), nil
@@ -172,8 +172,8 @@ func (s *Snapshot) Adopt(members int, anchor [sha256.Size]byte) (*Snapshot, erro
 	return &c, nil
 }
 
-// AddLast adds an event to Last, unless Last has one of the same creator that is at least as recent. A node that
-// continues from a peer's snapshot uses it to add the last events, its own and others', that it has stored.
+// AddLast adds an event to Last, unless Last has an event of the same creator that is at least as recent. A node that continues from a
+// peer's snapshot calls it with the last event that it has stored of each creator, itself included.
 func (s *Snapshot) AddLast(e *event.Event) {
 	at, found := slices.BinarySearchFunc(s.Last, e, func(a, b *event.Event) int { return a.Creator - b.Creator })
 	switch {

@@ -6,12 +6,12 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// answer sends the events that a peer requested and those of their ancestors that it is not known to have, parents first.
+// answer sends the events that a peer requested, plus any of their ancestors that the peer is not known to have, parents first.
 //
-// If that is too much for one message, the oldest events are sent, because the peer can insert them at once. But the
-// peer may already have them if it reported tips (its newest events of each creator) that are unknown here, or if it repeats its
-// request after receiving them. It would then get the same events again and again. In these cases it gets the requested events, which
-// it certainly lacks, and their nearest ancestors.
+// If that is too much for one message, the oldest events are sent, because the peer can insert them at once. But the peer may already have
+// those old events if it reported tips (its newest events of each creator) that are unknown here, or if it repeats its request after
+// receiving them. It would then get the same events again and again. So in these two cases the peer gets the requested events, which it
+// certainly lacks, and their nearest ancestors.
 func (d *Driver) answer(peer int, m *event.Message) {
 	unknown := d.unknownChains(peer, m.Tips)
 	list := d.eventsToAnswer(peer, m)
@@ -67,7 +67,7 @@ func (d *Driver) creatorsOfUnknownTips(tips []event.Tip) (creators members) {
 	return creators
 }
 
-// byNeed sorts the events that the current request names before the others, and newer ones before older ones.
+// byNeed sorts the events that the current request names first, from old to new, and then all other events, from new to old.
 func (d *Driver) byNeed(a, b *vertex) int {
 	switch x, y := a.wanted == d.visit, b.wanted == d.visit; {
 	case x && y:
@@ -80,7 +80,7 @@ func (d *Driver) byNeed(a, b *vertex) int {
 	return byIndex(b, a)
 }
 
-// fitMessage returns the start of the list that fits into one message.
+// fitMessage returns the longest prefix of the list that fits into one message. The first event is included however large it is.
 func (d *Driver) fitMessage(list []*vertex) []*vertex {
 	size := 0
 	for i, v := range list {
@@ -106,8 +106,8 @@ func (d *Driver) recordAnswer(peer int, list []*vertex) {
 	}
 }
 
-// Handed returns approximately how many bytes a peer was sent on request since the start (all), and how many of them were
-// repeats (again).
+// Handed returns approximately how many bytes were sent to a peer on request since the start (all), and how many of those bytes had been
+// sent to it before (again).
 func (d *Driver) Handed(peer int) (all, again uint64) {
 	return d.peers[peer].handed, d.peers[peer].repeated
 }

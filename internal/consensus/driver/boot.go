@@ -8,36 +8,36 @@ import (
 )
 
 const (
-	// bootGrace is how long, in ns, a node that could start keeps asking if a peer reports an event of this node that
-	// no peer has sent yet.
+	// bootGrace is how long, in ns, a node that has enough answers to start keeps waiting if a peer has reported an event of this node that no
+	// peer has sent yet.
 	bootGrace = 2e9
-	// bootTimeout is how many ns a node that cannot start waits without a decided round before its state is Lost.
+	// bootTimeout is how long, in ns, a node that lacks its own last event waits without a decided round before its state is Lost.
 	bootTimeout = 5e9
 )
 
-// boot is the state of the observation phase after a start, in which the node creates no events. The disk may be an old copy, so the
-// node asks its peers for its last event. If it reused that event's sequence number, it would fork: its chain (the events that it has
-// created) would have two events with one number.
+// boot is the state of the observation phase after a start, in which the node creates no events. The disk may be an old copy, so the node
+// asks its peers for the last event that it has created ("own event"). If it reused that event's sequence number, it would fork: its chain
+// (the sequence of its own events) would have two events with one number.
 type boot struct {
 	active       bool  // the observation phase is over
 	founded      bool  // the cluster exists, or is to be founded without the absent members
 	eventSeenAt  int64 // when this node first learned of any event, or last received an own one; 0 if neither happened
-	enough       int64 // since when enough peers have reported only own events that this node has; 0 if they have not
-	lastAnswerAt int64 // when the latest peer reported this node's chain for the first time
-	answeredAt   int64 // since when enough peers have answered at all; 0 if they have not
-	due          int64 // when to check again
+	enough       int64 // since when this node has had all own events that enough peers reported; 0 if it has not
+	lastAnswerAt int64 // when a peer last sent its first answer about this node's chain
+	answeredAt   int64 // since when enough peers have answered, whatever they reported; 0 if too few have
+	due          int64 // when observe has to run again
 	lost         bool
-	ready        bool         // observation would be over if Hold did not stop the node
+	ready        bool         // the observation phase would be over if Driver.Hold did not stop the node
 	last         *event.Event // own event from Snapshot.Last that is neither ancient nor in the log; nil if none
 	reported     event.ID     // the own event that a peer reported last
 
 	forgotten bool         // the node has lost own events that it had sent
-	kept      *event.Event // the last own event that was known before peers sent any; nil until they do
+	kept      *event.Event // the last own event that this node had before peers sent it any events; nil until they do
 }
 
-// observe ends the observation phase once n−f nodes, this one included, have reported the newest events of this node that they know
-// (tips), and this node has all these tips. If more than f nodes may have lost events, it waits a while for all members. Founding a new
-// cluster needs all members.
+// observe ends the observation phase once n−f nodes, this one included, have each reported the newest events of this node that they know
+// (tips), and this node has all these tips. If more than f nodes may have lost events, the node first waits a while for all members to
+// answer. Founding a new cluster needs all members.
 func (d *Driver) observe() {
 	b := &d.boot
 	b.ready, b.due = false, never
@@ -68,8 +68,8 @@ func (d *Driver) observe() {
 	}
 }
 
-// answers counts the nodes, this one included, that have reported this node's chain (answered), and those of them whose
-// reported tips this node has (met).
+// answers counts the nodes, this one included, that have reported their newest events of this node (answered). It also counts those of them
+// for which this node has all the reported events (met).
 func (d *Driver) answers() (answered, met int) {
 	answered, met = 1, 1
 	for p := range d.peers {
@@ -94,9 +94,9 @@ func (d *Driver) startDelay(answered, met int) int64 {
 	return 0
 }
 
-// awaitsAnswer reports whether a connected peer has not answered yet. If the other nodes run on old copies of their disks, that peer
-// may still be reading a disk with more events. The result is false if this node has no own events, because then it was not
-// started from a copy.
+// awaitsAnswer reports whether a connected peer has not answered yet. If the other nodes were restored from old copies of their disks, that
+// peer may have more events than they do, and may still be reading them from its disk. The result is false if this node has no own events,
+// because then it was not restored from a copy.
 func (d *Driver) awaitsAnswer() bool {
 	return d.Own() != nil && slices.ContainsFunc(d.peers, func(p peer) bool { return p.connected && !p.answered })
 }
@@ -112,7 +112,7 @@ func (d *Driver) booting() int {
 	return count
 }
 
-// hasLastOwn reports whether this node's last known event is among the inserted events that the driver holds (the window).
+// hasLastOwn reports whether boot.last, if there is one, has been inserted into the driver's graph (the window) or is ancient.
 func (d *Driver) hasLastOwn() bool {
 	e := d.boot.last
 	if e != nil && e.BirthRound < d.window.ancient {
@@ -133,7 +133,7 @@ func since(was int64, holds bool, now int64) int64 {
 	return was
 }
 
-// hasReportedTips returns 1 if every own event that the peer has reported is known or precedes a known one, otherwise 0.
+// hasReportedTips returns 1 if each own event that the peer has reported is known here or precedes this node's last one, otherwise 0.
 func (d *Driver) hasReportedTips(peer int) int {
 	own := d.Own()
 	for _, t := range d.peers[peer].ownTips {
@@ -144,7 +144,7 @@ func (d *Driver) hasReportedTips(peer int) int {
 	return 1
 }
 
-// start ends the observation phase. The node's chain continues from its highest event.
+// start ends the observation phase. The node's chain continues from its own event with the highest sequence number.
 func (d *Driver) start() {
 	c := &d.creator
 	c.own = d.lastOwn()
@@ -180,8 +180,8 @@ func (d *Driver) unseen() members {
 	return creators
 }
 
-// lastOwn returns this node's highest event, or nil if there is none. The order in which peers report own events does
-// not matter, because a peer that lags reports an earlier one.
+// lastOwn returns the own event with the highest sequence number, or nil if there is none. It does not take the one that was reported last,
+// because a peer that lags reports an earlier event.
 func (d *Driver) lastOwn() *vertex {
 	if consensus.MutationsBuilt && d.cfg.Mutation == OwnTipByArrival && d.window.byID[d.boot.reported] != nil {
 		return d.window.byID[d.boot.reported]
@@ -207,9 +207,9 @@ func (d *Driver) Own() *event.Event {
 // Started reports whether the observation phase is over, so that the node may create events.
 func (d *Driver) Started() bool { return d.boot.active }
 
-// recordBoot records whether the peer is observing after a start. A peer that has just restarted may have lost events, so this
-// node forgets which events the peer had and which round it had reached. What its events have confirmed of this node's chain
-// (peer.echo) stays valid, because those events still exist.
+// recordBoot records whether the peer is observing after a start. A peer that has just restarted may have lost events, so this node forgets
+// which events the peer had and which round it had reached. peer.echo, the highest own event that the peer's events descend from, stays
+// valid, because those events still exist.
 func (d *Driver) recordBoot(peer int, booting bool) {
 	p := &d.peers[peer]
 	if booting && !p.booting {

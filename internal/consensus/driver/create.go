@@ -8,25 +8,25 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// maxCreations bounds the own events created by one call. Only a node that is a quorum by itself creates more than one.
+// maxCreations bounds the events that one call of create makes. Only a node that is a quorum by itself makes more than one.
 const maxCreations = 16
 
-// creator is the state needed for creating this node's events ("own events").
+// creator is the state needed for creating this node's events ("own events"). A witness is a member's first event in a round.
 type creator struct {
 	own        *vertex         // the last own event, nil if none
 	seq        uint64          // sequence number of the last own event, 0 if none
 	first      uint64          // sequence number of the first own event since the start
 	last       int64           // when the last own event was created, in the driver's own time
 	made       [madeKept]int64 // creation times of own events, by sequence number modulo madeKept
-	seen       []*vertex       // by creator: the last of its events that was a parent of an own event
+	seen       []*vertex       // by creator: the last of that creator's events that an own event has used as a parent
 	others     []*vertex       // the last result of otherParents
 	unseen     members         // creators of events that were inserted since the last own event
-	changed    bool            // events were inserted since the last preview
+	changed    bool            // events were inserted since plan last checked for an urgent reason to create an event
 	echoRound  int64           // highest round in which an own event sees witnesses of a supermajority
 	submitted  int64           // when the latest transaction was submitted, by this node's clock
-	opening    int64           // the latest round in which an own event could be the first witness
+	opening    int64           // the latest round that an own event could open, that is, be this node's witness of
 	openAt     int64           // when opening that round became possible, in the driver's own time
-	lingerTill int64           // until when the event that opens it has to wait, in the driver's own time
+	lingerTill int64           // until when the event that opens that round has to wait (see linger), in the driver's own time
 	undecided  int             // number of own events since a round was last decided
 	batch      int             // transactions in the last own event that had any
 	median     int64           // median delay to the connected peers, in ns
@@ -38,7 +38,7 @@ type creator struct {
 
 // plan describes an own event to be created.
 type plan struct {
-	others  []*vertex // other-parents, by creator
+	others  []*vertex // the parents that other members have created, sorted by creator
 	preview consensus.Preview
 }
 
@@ -56,13 +56,13 @@ func (d *Driver) create() {
 	}
 }
 
-// mayCreate reports whether the node may create events at all. After a stale event, the caller must first submit its
-// transactions again, or newer transactions would overtake them.
+// mayCreate reports whether the node may create events at all. After an own event has become stale (it will never be ordered), the caller
+// must first submit that event's transactions again, or newer transactions would overtake them.
 func (d *Driver) mayCreate() bool {
 	return d.boot.active && !d.held && len(d.ready.Stale) == 0 && d.engine.Err() == nil && !d.mustCatchUp() && d.double.Seq == 0
 }
 
-// plan plans the next own event and reports whether there is a reason to create it: one of (a) to (d) in docs/consensus.md.
+// plan plans the next own event and reports whether one of the reasons (a) to (d) in docs/consensus.md, "When to make an event", applies.
 func (d *Driver) plan() (plan, bool) {
 	c := &d.creator
 	if p, reason, enabled := d.planRoundRobin(); enabled {
@@ -96,9 +96,9 @@ func (d *Driver) plan() (plan, bool) {
 // capped reports whether events that are not urgent (reasons (c) and (d) in docs/consensus.md) must wait because too many own events
 // are not echoed yet. A peer echoes an event by creating a descendant of it. There are two exceptions:
 //
-//   - If all payload is ordered, no peer has a reason to create events, so new payload must not wait for their echo.
-//   - If there are new events from a supermajority, this node included, the limit does not apply. Otherwise nodes that have all
-//     reached it would wait for each other for ever after a partition heals.
+//   - If all transactions are ordered, no peer has a reason to create events, so new transactions must not wait for an echo.
+//   - If there are new events from a supermajority, this node included, the limit does not apply. Otherwise, after a partition
+//     heals, nodes that have all reached the limit would wait for each other for ever.
 func (d *Driver) capped() bool {
 	return d.window.unorderedEvents > 0 && d.creator.unseen.count()+1 < d.quorum &&
 		d.unechoed() >= uint64(d.policy.MaxUnechoed)
@@ -120,7 +120,7 @@ func (d *Driver) unechoed() uint64 {
 	return d.creator.seq - echoed
 }
 
-// otherParents returns the tips (newest events of other creators) that this node's chain does not descend from yet, at most one of each
+// otherParents returns the tips (newest events of other creators) that are not parents of an earlier own event, at most one of each
 // creator. The slice is valid until the next call.
 func (d *Driver) otherParents() []*vertex {
 	own := d.creator.own
@@ -138,10 +138,10 @@ func (d *Driver) otherParents() []*vertex {
 	return others
 }
 
-// tipOf chooses one of a creator's tips. It stays on the branch that it chose before, because which branch a chain sees
-// changes only with a new round. It switches branches if no round is decided for a while: the creator may have lost
-// that branch in a power failure, and with too few members on the other one, no round would be decided and neither
-// branch would become ancient.
+// tipOf chooses which of a creator's newest events to use as a parent. A creator that has forked has several, one on each branch. tipOf
+// stays on the branch that it chose before, because consensus lets a chain see another branch only from a new round on. It does switch if
+// no round is decided for a while: the creator may have lost the chosen branch in a power failure, and if too few members build on the
+// other branch, no round would be decided and neither branch would become ancient.
 func (d *Driver) tipOf(creator int) *vertex {
 	seen := d.creator.seen[creator]
 	onBranch := seen != nil && !seen.ancient && !d.stalled()
@@ -160,16 +160,15 @@ func (d *Driver) tipOf(creator int) *vertex {
 	return best
 }
 
-// latestInsertable returns the latest event on the tip's chain that every node will soon be able to insert. The search ends at
-// the event given as seen, if that is on the chain.
+// latestInsertable returns the latest event, t or one of its creator's earlier events, that every node will soon be able to insert. The
+// search stops early if it reaches the event seen, which already is a parent of an own event.
 //
 // An event may have a missing parent that became ancient (too old to be ordered or waited for) only a few rounds ago. A node that has
 // not decided those rounds yet still waits for the parent, which a faulty member may have invented. If own events descended from that
 // event, such a node could not insert them and would be stuck.
 //
-// If no round is decided for a while, events of creators that have not forked are accepted anyway, because two nodes
-// that return from a partition could otherwise wait for each other. If more creators have forked than may be faulty,
-// this applies to all.
+// If no round is decided for a while, t is returned anyway if its creator has not forked, because two nodes that return from a partition
+// could otherwise wait for each other. If more than f creators have forked, t is then returned whoever created it.
 func (d *Driver) latestInsertable(t, seen *vertex) *vertex {
 	if d.gapsExpired(t) || d.time >= d.decidedAt+d.gapTimeout() && d.mayBuildOn(t.event.Creator) {
 		return t
@@ -198,7 +197,7 @@ func (d *Driver) gapsExpired(t *vertex) bool {
 // is about ten one-way delays.
 func (d *Driver) gapTimeout() int64 { return min(25*d.creator.interval, stallTimeout) }
 
-// preview returns the engine's preview of an own event with these other-parents.
+// preview asks the engine which round an own event with these parents from other members would have, and what it would see.
 func (d *Driver) preview(others []*vertex) consensus.Preview {
 	parents := make([]event.ID, 0, usualMembers)
 	if d.creator.own != nil {
@@ -210,8 +209,8 @@ func (d *Driver) preview(others []*vertex) consensus.Preview {
 	return d.engine.Preview(d.self, parents)
 }
 
-// makeEvent creates an own event, inserts it and pushes it to the peers. It returns false if the event cannot be
-// signed; the caller then gets the payload back in Ready.Stale.
+// makeEvent creates an own event, inserts it and sends it to the peers. It returns false if the event cannot be signed; the driver's caller
+// then gets the transactions back in Ready.Stale.
 func (d *Driver) makeEvent(p plan) bool {
 	c := &d.creator
 	e := d.compose(p.others)
@@ -245,7 +244,7 @@ func (d *Driver) makeEvent(p plan) bool {
 func (d *Driver) compose(others []*vertex) *event.Event {
 	c := &d.creator
 	e := &event.Event{Creator: d.self, Seq: c.seq + 1, BirthRound: d.engine.Pending()}
-	if d.engine.Alone() { // an engine without Config.Alone is one round behind, and must be able to insert the event too
+	if d.engine.Alone() { // an engine without Config.Alone decides each round one event later, and must accept this event too
 		e.BirthRound = max(e.BirthRound-1, d.engine.Ancient())
 	}
 	learned := int64(0) // when the newest parent or transaction arrived, by this node's clock

@@ -48,28 +48,26 @@ import (
 type Config struct {
 	Members int          // nodes in the address book, 1 to event.MaxMembers
 	Self    int          // this node's index in the address book
-	Domain  event.Domain // signature domain of the epoch
+	Domain  event.Domain // signed along with each event, so that it is invalid in other epochs
 	Epoch   uint64       // number of the epoch, from 0
-	Source  Source       // supplies the payload of own events
+	Source  Source       // supplies the transactions of the events that this node creates ("own events")
 
-	// Unsure means that own events may be missing from the log although they were sent, because the machine lost power
-	// before they were synced. The node then waits up to Policy.Reunion for all members to report its last event. n−f
-	// reports are not enough: if more than f members lost events, none of them may know the right sequence number, and
-	// the node would fork.
+	// Unsure means that own events may be missing from the log although they were sent, because the machine lost power before they were
+	// synced. The node then waits up to Policy.Reunion for all members to report its last event. n−f reports are not enough: if more than f
+	// members lost events, it may be that none of those n−f knows the node's last sequence number, and the node would fork.
 	Unsure bool
-	// Forgotten means that this node is known to have lost own events that were sent, for instance because it was
-	// restored from a backup. It applies until the node creates events.
+	// Forgotten means that this node is known to have lost own events that were sent, for instance because it was restored from a backup. The
+	// node reports that in Status.Memory until it starts to create events.
 	Forgotten bool
-	// Durable means that the events in Persist are stored on disk and replayed after a restart. A node that replays
-	// nothing is then new or has lost its disk, so it founds a cluster only with all members, unless Found is
-	// called.
+	// Durable means that the events in Ready.Persist are stored on disk and replayed after a restart. A node that replays nothing is then new
+	// or has lost its disk, so it founds a cluster only if all members take part, unless [Driver.Found] is called.
 	Durable bool
 	// Exclusive makes the node stop creating events when it learns that another process signs with its key.
 	Exclusive bool
 	// Sign signs an event of this node whose ID has been computed; nil leaves it unsigned. If it returns an error, the event is not
 	// created, and the driver tries again with the next Tick.
 	Sign func(*event.Event) error
-	// Coin returns the coin byte of an own event, which should be unpredictable. If nil, the byte is 0.
+	// Coin returns an own event's random byte, which breaks ties in elections and should be unpredictable. If Coin is nil, the byte is 0.
 	Coin func() byte
 	// Ahead returns how many ns to add to this node's clock for the times of own events, so that they can follow the
 	// cluster's time without a clock step. The result must never decrease. Nil means 0.
@@ -93,15 +91,15 @@ type Source interface {
 	Fill(dst []byte, incarnation uint64, limit int) []byte
 }
 
-// Incarnation returns the incarnation that starts with the own event of the given sequence number. It is higher than all
-// earlier ones, including those of earlier epochs with higher sequence numbers.
+// Incarnation returns a number that identifies one run of a node, given the sequence number of the run's first own event. It is higher than
+// those of all earlier runs, even if they had higher sequence numbers in an earlier epoch.
 func Incarnation(epoch, seq uint64) uint64 { return epoch<<40 + seq }
 
 // Policy controls when own events are created; see docs/consensus.md. Fields that are zero have their defaults.
 type Policy struct {
-	// MinInterval and MaxInterval bound, in ns, the interval before an own event that is not urgent: it neither opens a round
-	// nor is the first to see a supermajority of the round's witnesses. Within these bounds the interval is 0.45 times the
-	// measured one-way delay. Defaults 500 µs and 40 ms.
+	// MinInterval and MaxInterval bound, in ns, the interval before an own event that is not urgent. An event is urgent if it opens a round,
+	// or is the first own event to see a supermajority of the round's witnesses (each member's first event in the round). Within these bounds
+	// the interval is 0.45 times the measured one-way delay. Defaults 500 µs and 40 ms.
 	MinInterval, MaxInterval int64
 	// Own events are on average at least a twelfth of the slowest connected peer's delay apart, so that this peer can keep up.
 	// MaxAverageInterval is the upper limit of that interval, in ns; default 40 ms.
@@ -127,7 +125,7 @@ type Limits struct {
 	// WaitingEvents and WaitingBytes bound, per sending peer, the events that wait for a parent or for a future
 	// round; defaults 4,096 and 64 MiB. Beyond that, events of the most distant rounds are dropped first.
 	WaitingEvents, WaitingBytes int
-	// Branches is how many branches of a creator's chain are accepted before other events refer to one; default 4.
+	// Branches is how many branches of a forking creator's chain are accepted even if no other member's event refers to them; default 4.
 	Branches int
 	// CreatorEvents bounds the events of one creator that are not ancient, not counting those that other events refer
 	// to; default 4,096.
@@ -149,13 +147,11 @@ type Ready struct {
 	Send []Send
 	// Ordered lists newly decided rounds, without their snapshots.
 	Ordered []consensus.Round
-	// Snapshots has the driver's state after each round of Ordered whose number is a multiple of
-	// Config.Engine.SnapshotEvery. A new log that starts with Persist fits each of these snapshots; events that are also in
-	// the snapshot do no harm.
+	// Snapshots has the driver's state after each round of Ordered whose number is a multiple of Config.Engine.SnapshotEvery. Any of these
+	// snapshots, together with a new log that starts with Persist, is enough for a restart; events that are in both do no harm.
 	Snapshots []Snapshot
-	// Stale lists events created in this run of the node that will never be ordered, by ascending sequence number. After
-	// applying Ordered, the caller submits its transactions again, starting with the first unapplied one. No own event
-	// is created before Advance.
+	// Stale lists events created in this run of the node that will never be ordered, by ascending sequence number. After applying Ordered, the
+	// caller submits this node's transactions again, starting with the first unapplied one. No own event is created before Advance.
 	Stale []*event.Event
 }
 
@@ -211,9 +207,9 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// margin is for how many decided rounds a missing parent must have been ancient before this node uses that parent's child as an
-// ancestor of its events. If an event of another creator is in between, half the margin is enough, because that creator has waited too.
-// Nodes decide a round at different times, so with the full margin each could end up waiting for the next.
+// margin is for how many decided rounds a missing parent must have been ancient before this node lets its own events descend from that
+// parent's child. If the path to the child leads through another creator's event, half the margin is enough, because that creator has
+// waited too. Nodes decide a round at different times, so with the full margin there they could all end up waiting for each other.
 const margin = 4
 
 // never is a time that is not reached.
@@ -246,14 +242,14 @@ type Driver struct {
 	stuckBehind bool           // the node has been behind for a while without deciding a round
 	held        bool           // the caller forbids creating events
 	progressAt  int64          // last time at which an event was inserted or none was waiting, in the driver's own time
-	thresholds  [margin]uint64 // ancient thresholds after the latest decided rounds, the oldest first
+	thresholds  [margin]uint64 // for each of the latest decided rounds, oldest first: the birth round below which events are ancient
 	idleAt      int64          // last time at which there was no payload to order, in the driver's own time
 	changes     uint64         // number of inserted events
 	visit       uint64         // number of traversals of the window
 	dropped     uint64
 	empty       bool   // this node's disk was empty or held only a peer's checkpoint
-	foreign     Double // the latest own event received that this process did not create
-	double      Double // the first own event that another running process created
+	foreign     Double // the latest event received that has this node's signature but that this process did not create
+	double      Double // the first such event that is known to come from another running process
 	keyInUse    bool   // another process has proved possession of this node's key
 
 	creator    creator
@@ -262,8 +258,8 @@ type Driver struct {
 	ready      Ready
 }
 
-// New returns a driver without events. It observes first: it creates no event before enough peers have reported its last one.
-// In a cluster of one member it starts with the first call.
+// New returns a driver without events. It observes first: it creates no event before enough peers have reported this node's last event. In
+// a cluster of one member, the observation ends with the first input.
 func New(cfg Config) *Driver {
 	cfg.Engine.Members = cfg.Members
 	return newDriver(cfg, consensus.New(cfg.Engine))
@@ -339,7 +335,7 @@ func (d *Driver) Lost(peer int, now int64) {
 // references to the events, but not to the message.
 func (d *Driver) Receive(from int, m *event.Message, now int64) {
 	d.setTime(now)
-	if m.Boot || m.Answer || len(m.Tips) > 0 && len(m.Want) == 0 { // a request has tips too, but its Boot flag means nothing
+	if m.Boot || m.Answer || len(m.Tips) > 0 && len(m.Want) == 0 { // m.Boot is not set in requests, though they have tips
 		d.recordBoot(from, m.Boot)
 	}
 	d.recordFounding(from, m)
@@ -407,8 +403,8 @@ func (d *Driver) NextTick() int64 {
 	return max(1, d.wall+due-d.time)
 }
 
-// SetPace sets a minimum, in ns, for the interval before own events that are not urgent (see Policy.MinInterval). It lets the
-// caller slow the node down to what the machine can handle.
+// SetPace sets a minimum, in ns, for the interval before own events that are not urgent (see Policy.MinInterval). It lets the caller slow
+// the node down to a rate that the computer can handle.
 func (d *Driver) SetPace(ns int64) { d.creator.pace = ns }
 
 // Engine returns the engine. The caller must not modify it.

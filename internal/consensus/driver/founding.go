@@ -28,7 +28,7 @@ func (d *Driver) recordFounding(from int, m *event.Message) {
 	case len(m.Events) > 0, len(m.Tips) > 0:
 		b.founded = true
 		b.eventSeenAt = since(b.eventSeenAt, true, d.time)
-	case m.Answer && !m.Boot: // the peer has started, so the cluster was founded but has no events yet
+	case m.Answer && !m.Boot: // the peer is past observing, so the cluster was founded but has no events yet
 		b.founded = true
 	case m.Answer:
 		d.peers[from].empty = true
@@ -56,9 +56,9 @@ func (d *Driver) Found(now int64) {
 	d.afterInput()
 }
 
-// answersNeeded returns how many nodes, this one included, must have reported only own events that this node has. A node with an
-// empty disk that has decided no round needs this from all that have answered: if one own event is missing, all events before
-// it are missing too, and the node needs a checkpoint.
+// answersNeeded returns how many nodes, this one included, must have answered without naming an event of this node that it lacks. A node
+// with an empty disk that has decided no round needs this from all nodes that have answered: if it cannot get one of its own events, it
+// cannot get the events before that one either, and needs a checkpoint.
 func (d *Driver) answersNeeded(answered int) int {
 	need := len(d.peers) - d.faults
 	if d.empty && d.engine.Pending() == 1 {
@@ -67,7 +67,7 @@ func (d *Driver) answersNeeded(answered int) int {
 	return need
 }
 
-// ownEventsDeadline returns the time until which a node with an empty disk waits for further own events before it starts.
+// ownEventsDeadline returns until when a node with an empty disk waits for peers to send it more of its own events, or 0 if it need not.
 func (d *Driver) ownEventsDeadline(met int) int64 {
 	if !d.empty || d.boot.eventSeenAt == 0 || met == len(d.peers) {
 		return 0

@@ -7,26 +7,26 @@ import (
 )
 
 const (
-	// A message with at least longAnswerEvents events counts as part of a long answer, not as events sent unasked (a push). So does a
-	// message that is at least half full.
+	// A message with at least longAnswerEvents events counts as part of a long answer to a request, rather than as events that the peer sent
+	// on its own initiative (a push). So does a message that is at least half full.
 	longAnswerEvents = 16
 	// Estimated sizes in bytes: of an event without parents and payload, of a parent, and of a tip.
 	eventOverhead, parentSize, tipSize = 160, 48, 40
 )
 
-// peer is what is known about a peer.
+// peer is this node's knowledge of a peer. An "own" event is one that this node has created.
 type peer struct {
 	connected       bool
 	booting         bool             // its last message said that it has just started and creates no events yet
-	answered        bool             // it has answered a message of this node with the Boot flag
+	answered        bool             // it has answered the question for this node's last event (event.Message.Boot)
 	empty           bool             // it reported on this connection that it knows no events
-	ownTips         []event.Tip      // this node's tips as the peer last reported them
+	ownTips         []event.Tip      // the newest own events that the peer had at its last report
 	reached         uint64           // highest birth round of the events that it sent; it has reached that round
 	wants           int              // outstanding requests for events that it reported
-	unasked         bool             // some of its events were not requested because of maxWants
+	unasked         bool             // some events that it reported were not requested because of maxWants
 	asked           int              // requests to it since its last answer
 	nextRequest     int64            // when the next request is allowed even without an answer, in the driver's own time
-	echo            uint64           // highest own sequence number among the ancestors of its events
+	echo            uint64           // highest sequence number of an own event that the peer's events descend from
 	measured        uint64           // value of echo when the delay was last measured
 	delay           int64            // estimated one-way delay in ns
 	forks           uint64           // number of forks in its chain
@@ -71,7 +71,7 @@ func (d *Driver) sendEvents(to int, list []*vertex) {
 
 func sizeOf(e *event.Event) int { return eventOverhead + parentSize*len(e.Parents) + len(e.Payload) }
 
-// resendAfter returns for how many ns after sending an event to the peer this node does not send it again unasked: two round trips.
+// resendAfter returns how long, in ns, an event that was sent to the peer is not sent again without a request: two round trips.
 func (d *Driver) resendAfter(peer int) int64 { return min(max(4*d.peers[peer].delay, 20e6), 2e9) }
 
 func (d *Driver) noteSent(v *vertex, to int) {
@@ -95,8 +95,8 @@ func (d *Driver) push(own *vertex) {
 	}
 }
 
-// missedBy returns the ancestors that the peer is not known to have although their creators pushed them more than a
-// round trip ago. If there are too many, it returns none, and the peer has to request them.
+// missedBy returns the ancestors of the event own that the peer is not known to have, although their creators sent them more than a round
+// trip ago. If there are too many, it returns none, and the peer has to request them.
 func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	limit := 16 * len(d.peers)
 	old := d.time - 2*d.lossTimeout(peer)
@@ -118,8 +118,8 @@ func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	return missed
 }
 
-// walk calls its callback (into) for the given vertices and their ancestors, each once and in no particular order. It continues to the
-// parents of those for which the callback returns true.
+// walk calls into for the given vertices and their ancestors, each once and in no particular order. It continues to a vertex's parents only
+// if into returns true for the vertex.
 func (d *Driver) walk(from []*vertex, into func(*vertex) bool) {
 	d.visit++
 	stack := append(make([]*vertex, 0, stackSize), from...)
@@ -139,7 +139,7 @@ func (d *Driver) walk(from []*vertex, into func(*vertex) bool) {
 // Dropped returns the number of events that were dropped because of a limit since the start.
 func (d *Driver) Dropped() uint64 { return d.dropped }
 
-// isLongAnswer reports whether these events are part of a longer answer.
+// isLongAnswer reports whether a message with these events is so large that it may be one part of a longer answer.
 func (d *Driver) isLongAnswer(events []*event.Event) bool {
 	size := 0
 	for _, e := range events {
@@ -172,7 +172,7 @@ func (d *Driver) receiveTips(from int, m *event.Message) {
 	}
 }
 
-// sendTips sends this node's tips to the peer. Until the node creates events after a start, it also asks for the peer's tips.
+// sendTips sends this node's tips to the peer. While the node observes after a start, the message also asks for the peer's tips.
 func (d *Driver) sendTips(to int) {
 	p := &d.peers[to]
 	p.tipsSentAt, p.tipsSentChanges = d.time, d.changes

@@ -35,8 +35,8 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 	d.insertArrivals()
 }
 
-// enqueue adds an event that is neither inserted already nor ancient (too old to be ordered) to the arrivals or, if it cannot be
-// inserted yet, to the waiting events.
+// enqueue takes an event that is neither inserted already nor ancient (too old to be ordered). It adds the event to d.arrivals if it can be
+// inserted now, and otherwise to d.waiting.
 func (d *Driver) enqueue(a arrival) {
 	missing := d.missing(a.event)
 	if len(missing) == 0 && a.event.BirthRound <= d.engine.Pending() {
@@ -72,7 +72,7 @@ func (d *Driver) missing(e *event.Event) []event.ID {
 	return ids
 }
 
-// blocks reports whether an event has to wait for this parent: it is not inserted and not known to be ancient.
+// blocks reports whether a child has to wait for this parent, which is the case if the parent is neither inserted nor known to be ancient.
 func (d *Driver) blocks(p *event.Parent) bool {
 	return p.BirthRound >= d.window.ancient && d.window.byID[p.ID] == nil && !d.expired.has(p.ID)
 }
@@ -147,12 +147,12 @@ func (d *Driver) expire(id event.ID) {
 	d.release(id)
 }
 
-// refuses reports whether an event exceeds its creator's limits.
+// refuses reports whether an event is dropped because its creator exceeds Limits.CreatorEvents or Limits.Branches.
 //
-// Which branches of a fork arrive first differs from node to node, and each node has to insert those that other correct
-// nodes build on. So the limits do not apply if this event has a waiting descendant whose creator may be correct: that creator
-// has not forked and is within its own limits. Two faulty members therefore cannot vouch for each other without end.
-// The limits do not apply either if such events come from more creators than may be faulty.
+// Which branches of a fork arrive first differs from node to node, and each node has to insert those that other correct nodes build on. So
+// the limits do not apply if this event has a waiting descendant from another creator that has not forked and is within its own limits.
+// That condition keeps two faulty members from lifting each other's limits without end. Nor do the limits apply if waiting descendants come
+// from more than f other creators, since one of those must be correct.
 func (d *Driver) refuses(a arrival) bool {
 	e := a.event
 	tooMany := d.window.recent[e.Creator] >= d.limits.CreatorEvents
@@ -169,15 +169,15 @@ func (d *Driver) refuses(a arrival) bool {
 	return wanters.count() <= d.faults
 }
 
-// vouched reports whether a branch of a fork beyond Limits.Branches is accepted because a member other than its creator has sent it. This
-// applies only while ordering is stalled: that member may have decided a round by means of this branch although none of its
-// own events descends from it, and the two nodes would wait for each other. Each member can vouch for as many branches as a
-// correct member may hold.
+// vouched reports whether a branch of a fork that exceeds Limits.Branches is accepted because a member other than its creator has sent it
+// ("vouches" for it). This applies only while ordering is stalled: that member may have needed this branch to decide a round, although none
+// of its own events descends from it, and the two nodes would wait for each other. Each member can vouch for as many branches as a correct
+// member may hold.
 func (d *Driver) vouched(a arrival) bool {
 	return a.from != a.event.Creator && d.window.vouched[a.from] < d.limits.Branches*len(d.peers) && d.stalled()
 }
 
-// stalled reports whether no round was decided for a while although there is payload to order or a member is ahead.
+// stalled reports whether no round was decided for a while although there are transactions to order or a member is in a later round.
 func (d *Driver) stalled() bool {
 	return d.time >= d.decidedAt+stallTimeout && (d.window.unorderedEvents > 0 || d.memberAhead())
 }

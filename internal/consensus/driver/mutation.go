@@ -14,11 +14,11 @@ const (
 	NoMutation       Mutation = iota
 	OwnTipByArrival           // after a start the chain continues from the own event that was reported last, not from the highest
 	FoundsWithQuorum          // n−f members are enough to found a cluster
-	OldestFirst               // a peer that reports an unknown tip is always sent the oldest events of its creator's chain
+	OldestFirst               // a peer that reports a newest event (tip) unknown here is always sent that creator's oldest events
 )
 
-// unknownChains returns the creators for which the peer reported only unknown tips. With the mutation OldestFirst it instead
-// forgets which events of such creators the peer has.
+// unknownChains returns the creators for which this node knows none of the peer's tips (newest events). With the mutation OldestFirst it
+// returns none, and instead forgets which events the peer has of each creator with an unknown tip.
 func (d *Driver) unknownChains(peer int, tips []event.Tip) members {
 	if !consensus.MutationsBuilt || d.cfg.Mutation != OldestFirst {
 		return d.creatorsOfUnknownTips(tips)

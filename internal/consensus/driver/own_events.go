@@ -7,17 +7,17 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Memory says whether a node still has all events that it ever created, as far as it has found out since its start.
+// Memory says whether a node still has all events that it ever created ("own events"), as far as it has found out since its start.
 type Memory int
 
 // Values of Memory.
 const (
-	Unsettled Memory = iota // too few members have reported the node's chain, or one reported an event that no peer has sent yet
+	Unsettled Memory = iota // too few members have reported the node's last event, or one reported an event that no peer has sent yet
 	Whole                   // the node has all own events known to n−f members (it counts as one), or it already creates events
 	Forgotten               // a peer sent an event that the node created and has lost
 )
 
-// unsynced is the time, in ns, before a power failure during which own events may have been sent without reaching the disk.
+// unsynced is the length, in ns, of the period before a power failure in which own events may have been sent without reaching the disk.
 const unsynced = 2e9
 
 // ownEventsStatus returns the current Memory value.
@@ -34,9 +34,9 @@ func (d *Driver) ownEventsStatus() Memory {
 	return Unsettled
 }
 
-// detectLostEvents checks whether a peer has sent own events that this node has lost. All events on disk have been replayed
-// before a peer sends any. The peer that has a lost event may be the last to answer, so if this node has not created an
-// event yet, it starts to observe again.
+// detectLostEvents checks whether a peer has sent own events that this node has lost. An own event that is new here must have been lost,
+// because the disk is replayed before any peer's message. The peer that has such an event may be the last to answer, so if this node has
+// ended its observation but not created an event yet, it starts to observe again.
 func (d *Driver) detectLostEvents(events []*event.Event) {
 	b, c := &d.boot, &d.creator
 	if b.active && c.seq < c.first && slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == d.self && e.Seq > c.seq }) {
@@ -52,7 +52,7 @@ func (d *Driver) detectLostEvents(events []*event.Event) {
 	}
 }
 
-// Hold stops the node from creating events, or lets it create them again from the next Tick on. Everything else continues.
+// Hold(true) stops the node from creating events; Hold(false) lets it create them again from the next Tick on. All other work continues.
 func (d *Driver) Hold(held bool) {
 	if held != d.held {
 		d.held, d.boot.due = held, d.time
@@ -68,8 +68,8 @@ func (d *Driver) restartStrandedTimer(peer int) {
 }
 
 // stranded reports whether a node that must not create events (see Hold) lacks events that its peers no longer have. If no member creates
-// events, no new round shows that the node is behind. The sign is that events of correct members wait here for missing
-// parents, and none was inserted for a while.
+// events, there is no new round to show that the node is behind. So the node counts as stranded if events of more than f creators wait here
+// for missing parents, and no event was inserted for a while.
 func (d *Driver) stranded() bool {
 	if !d.held || d.time < d.progressAt+bootTimeout {
 		return false
@@ -85,10 +85,10 @@ func (d *Driver) stranded() bool {
 // numbers, so the member forks although neither process is faulty. A process that receives an event of the other one stops
 // creating events.
 //
-// An own event that this process did not create is no proof by itself. An earlier run may have created it and the node
-// may have lost it, because of a restored backup or a power failure, and the only peer that has it may have returned
-// late. The round and the run number (incarnation) in the event cannot tell the two cases apart, because a lost event may be ahead of
-// everything that other nodes know. So one of these is required:
+// An own event that this process did not create does not prove that a second process runs. An earlier run may have created it, the node may
+// have lost it through a restored backup or a power failure, and the only peer that has it may have returned late. The round and the run
+// number (incarnation) in the event cannot tell the two cases apart, because a lost event may be ahead of everything that other nodes know.
+// So one of these is required as proof:
 //
 //   - The event descends from one that this process created. It was then created while this process ran, as an earlier run's
 //     events cannot descend from later ones.
@@ -100,8 +100,8 @@ type Double struct {
 	Member int    // the peer that sent it
 }
 
-// KeyInUse tells the driver that another process uses this node's key. It only has an effect together with
-// [Status].Foreign, when the node has received an event that may be from that process.
+// KeyInUse tells the driver that another process uses this node's key. The node stops creating events only once it has also received an
+// event that may be from that process ([Status].Foreign).
 func (d *Driver) KeyInUse() {
 	d.keyInUse = true
 	d.double = d.foreign

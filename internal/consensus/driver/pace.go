@@ -11,7 +11,7 @@ import (
 const (
 	// firstDelay is the one-way delay, in ns, that is assumed before the first measurement.
 	firstDelay = 10e6
-	// maxDelay bounds a single measurement, because a peer that had no reason to create an event seems slow.
+	// maxDelay bounds a single measurement, in ns, because a peer that had no reason to create an event seems slow.
 	maxDelay = 1e9
 	// madeKept is the number of latest own events whose creation time is kept. The delay to a peer that lags by more events
 	// cannot be measured.
@@ -48,9 +48,9 @@ func (d *Driver) measure(peer int, own uint64) {
 // The minimum average interval between own events is the delay to the slowest connected peer, divided
 // by slowPeerDivisor.
 //
-// An event of that peer has the birth round that was pending one delay ago, and arrives another delay later. If the
-// other members were close to each other and had decided consensus.Config.RoundsKept rounds by then, none of its events could ever be
-// ordered. A round takes two events of each member, so they decide at most slowPeerDivisor rounds in the meantime.
+// An event's birth round is the round that its creator was deciding. For that peer's events, it is the round that the others were deciding
+// one delay earlier, and the event reaches them another delay later. If they had decided consensus.Config.RoundsKept rounds by then, the
+// event could never be ordered. A round takes two events of each member, so they decide at most slowPeerDivisor rounds in that time.
 const slowPeerDivisor = 12
 
 // setIntervals computes the intervals between own events from the delays to the connected peers; see Policy.
@@ -71,9 +71,9 @@ func (d *Driver) setIntervals() {
 	d.creator.minAverage = min(longest/slowPeerDivisor, d.policy.MaxAverageInterval)
 }
 
-// earliestCreation returns the earliest time for the next own event of any kind: any two events take at least twice the minimum
-// average interval. If many events have not led to a decided round, the interval grows, so that the graph stays small until
-// the cause is gone.
+// earliestCreation returns the earliest time for the next own event of any kind: two consecutive intervals must add up to at least twice
+// the minimum average interval. If many events have not led to a decided round, the interval grows, so that the graph stays small until
+// rounds are decided again.
 func (d *Driver) earliestCreation() int64 {
 	c := &d.creator
 	at := c.made[(c.seq-1)%madeKept] + 2*c.minAverage
@@ -90,12 +90,12 @@ const (
 	maxSlowInterval = 100e6
 )
 
-// linger reports whether an event that would open a round should wait briefly for witnesses of the previous round that
-// are about to arrive. Each of these is a candidate, and its election takes longer if only some of the voters see it.
+// linger reports whether an event that would open a round should wait briefly for witnesses (members' first events) of the previous round
+// that are about to arrive. The event will vote on each of these, and an election takes longer if only some voters see the witness.
 //
-// If the pending election already takes long, the event waits for the witnesses of all members, so that all voters have
-// the same electors (the witnesses whose votes they count). Otherwise each voter would count the quorum nearest to it, and two distant
-// sites could outvote each other for ever. Only members that took part in the latest rounds are waited for.
+// If the pending election already takes long, the event waits for the witnesses of all members, so that all voters count the votes of the
+// same witnesses (their electors). Otherwise each voter would count the quorum nearest to it, and the votes of two distant sites could
+// disagree for ever. Only members that took part in the latest rounds are waited for.
 func (d *Driver) linger(p consensus.Preview) bool {
 	c := &d.creator
 	if !p.Advances || p.Round <= 1 {

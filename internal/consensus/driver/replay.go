@@ -13,14 +13,12 @@ type Snapshot struct {
 	// Thresholds has one entry for each of the latest decided rounds, the oldest first: the birth round below which events were then
 	// ancient (too old to be ordered).
 	Thresholds []uint64
-	// Gaps has for each of Events the highest birth round of a parent, its own or an ancestor's, that was never
-	// held, or 0 if there is none. Parents that were held but are missing in the snapshot because they are ancient
-	// do not count.
+	// Gaps has one entry for each of Events: the highest birth round of a parent, of that event or of an ancestor, that the driver never had,
+	// or 0 if there is none. Parents that the driver had, but left out of the snapshot because they are ancient, do not count.
 	Gaps []uint64
-	// Last holds the last event of each creator whose events are all ancient. The creator requests it if it has
-	// lost its data. A node that continues from a peer's snapshot also adds its own last event, ancient or not: if
-	// no other node has it, the node would otherwise continue from an earlier one and fork. It stays in Last until
-	// it is held.
+	// Last holds the last event of each creator whose events are all ancient. The creator requests that event if it has lost its data. A node
+	// that continues from a peer's snapshot also adds its own last event, ancient or not: if no other node has that event, the node would
+	// otherwise continue from an earlier one and fork. The event stays in Last until the driver has been able to insert it.
 	Last []*event.Event
 }
 
@@ -39,8 +37,8 @@ func (s *Snapshot) begins() bool { return s.Round > 0 && len(s.Judges) == 0 && l
 // Snapshot returns the driver's state. It shares only the events with the driver.
 func (d *Driver) Snapshot() Snapshot { return d.complete(d.engine.Snapshot(), d.engine.Ancient()) }
 
-// complete adds the driver's part to a snapshot of the engine. The argument ancient is the threshold at the time of the snapshot.
-// All events that were not ancient then must still be in the window.
+// complete adds the driver's fields to a snapshot of the engine. The argument ancient is the birth round below which events were ancient at
+// the time of the snapshot. All events that were not ancient then must still be in the window, the driver's copy of the graph.
 func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	s := Snapshot{Snapshot: of, Thresholds: append([]uint64(nil), d.thresholds[:]...)}
 	s.Gaps = make([]uint64, len(s.Events))
@@ -59,8 +57,8 @@ func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	return s
 }
 
-// Restore returns a driver that continues from a snapshot. Like a new driver, it creates no events until peers have reported its last
-// one. Restore returns an error if the snapshot is inconsistent.
+// Restore returns a driver that continues from a snapshot. Like a new driver, it creates no events until peers have reported this node's
+// last event. Restore returns an error if the snapshot is inconsistent.
 func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 	cfg.Engine.Members = cfg.Members
 	engine, err := consensus.Restore(cfg.Engine, s.Snapshot)
@@ -94,9 +92,9 @@ func Restore(cfg Config, s Snapshot, now int64) (*Driver, error) {
 	return d, nil
 }
 
-// restoreLast restores a creator's last event. If it is not ancient, it is this node's own event and was added to a peer's
-// snapshot. Its parents are then requested like those of any other event, and the chain cannot continue until they have
-// arrived or the event is ancient.
+// restoreLast restores an event of Snapshot.Last. If the event is not ancient, it is this node's own and was added to a peer's snapshot.
+// Its parents are then requested like those of any other event, and the node cannot create events until they have arrived or the event is
+// ancient.
 func (d *Driver) restoreLast(e *event.Event) {
 	switch {
 	case e.Creator >= len(d.peers) || d.window.byID[e.ID()] != nil:
@@ -148,7 +146,7 @@ func (d *Driver) RestoreAncient(events []*event.Event) {
 	}
 }
 
-// addOlder adds an ancient event. It must be older than all events passed to add, and newer than all passed to this method
+// addOlder adds an ancient event. It must be older than all events passed to window.add, and newer than all events passed to addOlder
 // before.
 func (w *window) addOlder(e *event.Event) {
 	v := &vertex{event: e, index: w.earlier, done: true, ancient: true}
@@ -172,8 +170,8 @@ func (w *window) addOlder(e *event.Event) {
 	w.trim()
 }
 
-// Forget drops the ancient events with a birth round up to the given one, and all restored from the old log, so that peers can
-// no longer fetch them. Each creator's last event stays. Forget produces no output in Ready.
+// Forget drops the ancient events with a birth round up to the given one, and all events added by RestoreAncient, so that peers can no
+// longer fetch them. Each creator's last event stays. Forget produces no output in Ready.
 func (d *Driver) Forget(round uint64) {
 	w := d.window
 	for len(w.older.list) > 0 {

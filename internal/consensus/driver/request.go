@@ -17,8 +17,8 @@ const (
 	maxAskDelay = 100e6
 	// minAskTimeout and maxAskTimeout bound the interval, in ns, between two requests for the same event.
 	minAskTimeout, maxAskTimeout = 20e6, 5e9
-	// maxSilence bounds, in ns, how long no requests are sent to a peer that does not answer, unless the delay to
-	// it is long. The peer may be correct: faulty members may have invented all events that were requested from it.
+	// maxSilence bounds, in ns, the pause in requests to a peer that does not answer; only a long network delay makes the pause longer. Such a
+	// peer may be correct: faulty members may have invented all events that were requested from it.
 	maxSilence = 500e6
 )
 
@@ -42,8 +42,8 @@ type wants struct {
 	heavyTill int64 // until when requests wait for large events in transit; see heavyPayload
 }
 
-// want schedules a request for the event with this ID, to the given peer first. It leaves time for a push of the event
-// that may be in transit.
+// want schedules a request for the event with this ID, to the given peer first. The request is delayed a little, because the event may
+// already be in transit.
 func (d *Driver) want(id event.ID, peer int, tip bool) {
 	if w := d.wants.byID[id]; w != nil {
 		w.tip = w.tip && tip
@@ -61,7 +61,7 @@ func (d *Driver) want(id event.ID, peer int, tip bool) {
 	d.wants.due = min(d.wants.due, w.due)
 }
 
-// wantAll schedules requests for the missing parents of an event that the peer sent, except those that are already waiting.
+// wantAll schedules requests for the missing parents of an event that the peer sent, except for parents that have arrived and are waiting.
 func (d *Driver) wantAll(missing []event.ID, peer int) {
 	for _, id := range missing {
 		if d.waiting.byID[id] == nil {
@@ -122,9 +122,9 @@ func (d *Driver) needed(w *want) bool {
 // sendRequests sends the requests that are due and still needed. It sends no further request to a peer until that peer has answered
 // or has had the time to.
 //
-// A node that catches up needs hundreds of answers, and every event that is pushed to it names more missing ones.
-// Without this limit it would send many requests for the same events. Peers that throttle it would then reach the
-// latest request, which matters, much later.
+// A node that catches up needs hundreds of answers, and every new event that peers send it names more missing ones. Without this limit it
+// would send many requests for the same events. Peers that limit the rate of its requests would then get to the latest request, the only
+// one that matters, much later.
 func (d *Driver) sendRequests() {
 	if d.time < d.wants.due {
 		return
@@ -193,8 +193,8 @@ func (d *Driver) requestTimeout(peer, asked int) int64 {
 	return min(timeout<<min(asked, 8), maxAskTimeout)
 }
 
-// waitsForReporter reports whether the first request for w must wait until the peer that reported the event may be asked again. That
-// peer has the event if it is correct, and the others may not. The rule does not apply if another peer has connected since.
+// waitsForReporter reports whether the first request for w must wait until the peer that reported the event may be asked again. That peer
+// has the event if it is correct, and the others may not. The rule does not apply if requestAllNow has chosen another peer since.
 func (d *Driver) waitsForReporter(w *want) bool {
 	p := &d.peers[w.from]
 	first := w.last < 0 && w.next%len(d.peers) == w.from
@@ -230,10 +230,9 @@ func (d *Driver) onlyPeer(peer int) bool {
 	return true
 }
 
-// requestRest immediately requests the events that the peer was asked for but has not sent, because its answer exceeded the
-// size of a message. The request goes to the next peer, so that a faulty peer cannot stall it by sending other events. This
-// method must only be called if some of the received events were inserted. Otherwise two nodes could exchange requests and
-// refused events without end.
+// requestRest immediately requests the events that the peer was asked for but has not sent, because its answer exceeded the size of a
+// message. The request goes to the next peer, so that a faulty peer cannot stall this node by sending other events. This method must only
+// be called if some of the received events were inserted. Otherwise two nodes could exchange requests and refused events without end.
 func (d *Driver) requestRest(peer int) {
 	for _, w := range d.wants.list {
 		if w.last == peer {
@@ -251,19 +250,19 @@ func (d *Driver) requestAllNow(peer int) {
 	}
 }
 
-// An event with a large payload ("heavy") takes longer to arrive than the measured delay, which comes from the quickest
-// replies of the peer. Small events of other members overtake it. If it were forwarded or requested as early as a small one, it would be
-// sent several times, and the copies would delay the next events.
+// An event with a large payload ("heavy") takes longer to arrive than the measured delay, which comes from the quickest replies of the
+// peer. Small events of other members overtake it. If a heavy event were forwarded or requested as early as a small one, it would be sent
+// several times, and the copies would delay the next events.
 const (
 	// heavyPayload is the payload size, in bytes, at which an event counts as heavy: about QUIC's initial congestion window.
 	heavyPayload = 16 << 10
 	// heavyGap is for how many ns after a heavy event another one is assumed to be in transit.
 	heavyGap = 150e6
-	// maxTransit bounds, in ns, how much later an event is forwarded or requested for this reason.
+	// maxTransit bounds, in ns, how long forwarding or requesting an event is postponed because heavy events may be in transit.
 	maxTransit = 200e6
 )
 
-// transit returns how many ns more than the delay an event may need to reach a peer.
+// transit returns how many ns an event may need to reach a peer, in addition to the measured delay.
 func transit(e *event.Event) int64 {
 	if len(e.Payload) < heavyPayload {
 		return 0
@@ -278,8 +277,8 @@ func (d *Driver) noteTransit(a arrival) {
 	}
 }
 
-// requestTime returns when to request w, in the driver's own time. A request waits while heavy events keep coming from their
-// creators. That also holds if w is small, because the answer would include its ancestors.
+// requestTime returns when to request w, in the driver's own time. A request waits while heavy events keep coming from their creators. It
+// waits even if the wanted event is small, because the answer would include that event's ancestors, which may be heavy.
 func (d *Driver) requestTime(w *want) int64 {
 	if w.last >= 0 && w.asked == 0 { // the rest of a long answer is requested at once
 		return w.due

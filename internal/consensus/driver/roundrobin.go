@@ -1,12 +1,12 @@
 package driver
 
-// Members that share too few processors gain nothing by creating events at the same time. If they create them in round-robin
-// order instead, each event descends from all earlier ones, and a round needs half as many. The next creator is the member
-// whose latest event is lowest in the graph. So no message is needed to agree on it, and the order restores itself after a
-// disturbance.
+// Members that share too few processors gain nothing by creating events at the same time. If they create them in round-robin order instead,
+// each event descends from all earlier ones, and a round needs half as many events. The next creator is the member whose latest event is
+// lowest in the graph (has the shortest path of ancestors). So no message is needed to agree on the next creator, and the order restores
+// itself after a disturbance.
 //
-// A member that is late is skipped until its next event. After maxMisses skips the usual rules for creating events (create.go) apply
-// until the next span of rounds begins. Then all members try round robin again together.
+// A member that is late is skipped until its next event. Rounds are grouped into spans of spanRounds. After maxMisses skips in a span, the
+// usual rules for creating events (create.go) apply until the next span begins. Then all members try round robin again together.
 const (
 	spanRounds = 128 // rounds in one span
 	maxMisses  = 16  // skips that are tolerated in one span
@@ -51,8 +51,8 @@ func (d *Driver) nextCreator() (lowest *vertex) {
 	return lowest
 }
 
-// roundRobinDue returns when this node has to create an event or to skip the next creator, in the driver's own time. In an idle
-// cluster, any member with payload goes first.
+// roundRobinDue returns when this node has to create an event or to skip the next creator, in the driver's own time. In an idle cluster, a
+// member with waiting transactions creates an event at once, whichever member is next.
 func (d *Driver) roundRobinDue(next *vertex) int64 {
 	switch work := d.window.unorderedEvents > 0; {
 	case !work && !d.cfg.Source.Waiting():
@@ -89,8 +89,8 @@ func (d *Driver) skipCreator(next *vertex) {
 	t.begun, next.skipped = d.time, true
 }
 
-// updateRoundRobin is called before an event is inserted. It restarts the wait only for an event of the expected creator or for new
-// work, so that no other member can prolong the wait by creating events.
+// updateRoundRobin is called before an event is inserted. It restarts the wait for the next creator only if the event is by that creator or
+// the cluster was idle, so that no other member can prolong the wait by creating events.
 func (d *Driver) updateRoundRobin(creator int) {
 	if next := d.nextCreator(); next == nil || next.event.Creator == creator || d.window.unorderedEvents == 0 {
 		d.roundRobin.begun = d.time

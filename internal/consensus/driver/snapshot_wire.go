@@ -31,7 +31,7 @@ func bad(format string, args ...any) error {
 //
 //	Round, Time
 //	Births, Thresholds and Judges, each preceded by its length
-//	the number of Events, then for each its gap and its wire form
+//	the number of Events, then for each its entry in Gaps and its wire form
 //	the number of events in Last, then the wire form of each
 func (s *Snapshot) Append(dst []byte) []byte {
 	dst = append(slices.Grow(dst, s.estimateSize()), snapshotVersion)
@@ -110,7 +110,7 @@ func DecodeSnapshot(b []byte, domain event.Domain) (*Snapshot, error) {
 	})
 	d.Each(event.MaxMembers, func() { s.Last = append(s.Last, readEvent()) })
 	if len(d.Rest) > 0 {
-		d.Fail("bytes behind it")
+		d.Fail("extra bytes after the snapshot")
 	}
 	if d.Err != nil {
 		return nil, d.Err

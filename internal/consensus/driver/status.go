@@ -4,7 +4,7 @@ package driver
 type Status struct {
 	Pending   uint64 // the round that is being decided
 	Ancient   uint64 // events with a birth round below this are ancient (too old to be ordered)
-	Own       uint64 // sequence number of the last own event, 0 if none
+	Own       uint64 // sequence number of the last event that this node created ("own event"), 0 if none
 	State     State
 	Err       error        // if not nil, ordering has stopped for good
 	SignErr   error        // if not nil, the last own event could not be signed or was too large
@@ -40,13 +40,13 @@ const (
 // lostTimeout is how many ns a node may be behind without deciding a round before its state is Lost.
 const lostTimeout = 10e9
 
-// PeerStatus is what is known about a peer.
+// PeerStatus is the driver's knowledge of a peer.
 type PeerStatus struct {
 	Connected bool
 	Observing bool   // its last message said that it has just started and creates no events yet
 	Lag       uint64 // own events created since the last one that an event of the peer descends from
 	Delay     int64  // estimated one-way delay in ns
-	Forks     uint64 // number of forks in its chain; a correct member has none
+	Forks     uint64 // number of forks among the events that the peer created; a correct member has none
 	Handed    uint64 // approximate bytes sent to it on request
 	Again     uint64 // the part of those bytes that it had been sent before
 }
@@ -105,7 +105,7 @@ func (d *Driver) State() State {
 // This node counts as behind if more than f creators are at least behindRounds rounds ahead of it.
 const behindRounds = 3
 
-// behind reports whether events show that at least one correct node is, or was, several rounds ahead.
+// behind reports whether received events show that at least one correct node is, or was, several rounds ahead of this node.
 func (d *Driver) behind() bool {
 	n := 0
 	for _, round := range d.ahead {
@@ -122,9 +122,9 @@ func (d *Driver) isAhead(round uint64) bool { return round >= d.engine.Pending()
 // mustCatchUp reports whether the node has to catch up before it creates events, because its events would already be ancient to
 // the others.
 //
-// Events do not prove that their creators are still ahead. After all machines lost power, one of them may have kept events
-// that the others lost, and no node would ever reach the rounds of these events. So if no round was decided for a while, a
-// peer only counts as ahead by the events that it has sent itself, until this node is no longer behind.
+// Events do not prove that their creators are still ahead. After all machines lost power, one of them may have kept events that their
+// creators lost, and no node would ever reach the rounds of these events. So once no round was decided for a while, and until this node is
+// no longer behind, a peer counts as ahead only if that peer itself has sent events of such rounds.
 func (d *Driver) mustCatchUp() bool { return d.behind() && (!d.stuckBehind || d.peersAhead()) }
 
 // peersAhead reports whether at least one correct peer has sent events that only a node several rounds ahead can have.

@@ -7,14 +7,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// waiter is an event that cannot be inserted yet, because a parent is missing or its birth round is in the future.
+// waiter is an event that cannot be inserted yet, because a parent is missing or this node has not reached the event's birth round.
 type waiter struct {
 	event *event.Event
 	from  int // the peer that sent it
 	index int // index in its peer's heap; -1 once it no longer waits
 }
 
-// waiting holds the events that wait. Each counts towards the limits of the peer that sent it.
+// waiting holds the events that cannot be inserted yet. Each counts towards the limits of the peer that sent it.
 type waiting struct {
 	limits   *Limits
 	byID     map[event.ID]*waiter
@@ -22,7 +22,7 @@ type waiting struct {
 	peers    []peerWaiters
 }
 
-// Before implements container.Item: the most distant future round comes first.
+// Before implements container.Item: the event with the highest birth round comes first, and so is dropped first.
 func (w *waiter) Before(other *waiter) bool { return w.event.BirthRound > other.event.BirthRound }
 
 // Moved implements container.Item.
@@ -108,7 +108,7 @@ func (w *waiting) descendantCreators(id event.ID, creator int) members {
 	return set
 }
 
-// expiredLimit is the number of IDs kept of events that arrived too late.
+// expiredLimit is how many IDs a recentIDs holds. The driver uses one to remember the events that arrived too late to be inserted.
 const expiredLimit = 4096
 
 // recentIDs is a set of the most recently added IDs.

@@ -9,25 +9,25 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// vertex is an event that was inserted.
+// vertex is an event that was inserted into the window. A self-parent is the previous event of the same creator.
 type vertex struct {
 	event      *event.Event
 	index      uint64    // order of insertion; parents have a lower index
 	height     uint64    // one more than the highest height of its parents
 	skipped    bool      // its creator was skipped in round robin after this event
-	selfParent *vertex   // nil if absent, removed, or not what the event claims
+	selfParent *vertex   // nil if it is missing, was removed, or does not match the event's description of it
 	parents    []*vertex // the parents that were in the window when the event was inserted
 	learned    int64     // when it was inserted, by this node's clock
 	since      int64     // when it was inserted, in the driver's own time
-	own        uint64    // highest sequence number of this node's chain among its ancestors, itself included
-	gap        uint64    // highest claimed birth round of a missing parent, its own or an ancestor's; 0 if none
-	chainGap   uint64    // like gap, but only for itself and its self-ancestors
+	own        uint64    // highest sequence number of an event created by this node among the event and its ancestors
+	gap        uint64    // highest claimed birth round of a missing parent of the event or of an ancestor; 0 if none
+	chainGap   uint64    // like gap, but only for the event and the earlier events on its creator's chain
 	confirmed  bool      // its creator had not forked, or an event of a creator without forks descends from it
 	unordered  bool      // confirmed, has payload and is neither ordered nor ancient
 	done       bool      // ordered or ancient
 	ancient    bool
 	mine       bool    // this process created it or an ancestor of it
-	vouched    bool    // it starts a branch beyond the limit, and was accepted because another member sent it
+	vouched    bool    // it starts a branch of a fork beyond Limits.Branches, and was accepted because another member sent it
 	voucher    int     // the member that sent it, if vouched is true
 	last       bool    // it is kept only because it is its creator's last event
 	gone       bool    // removed from the window
@@ -45,7 +45,7 @@ func (v *vertex) matches(p *event.Parent) bool {
 	return e.Creator == p.Creator && e.Seq == p.Seq && e.BirthRound == p.BirthRound
 }
 
-// descends reports whether a, an event of the same creator, is v or can be reached from v through self-parents.
+// descends reports whether a, an event of the same creator, is v itself or can be reached from v through self-parents.
 func (v *vertex) descends(a *vertex) bool {
 	for v != nil && !v.gone && !a.gone && v.event.Seq > a.event.Seq {
 		v = v.selfParent
@@ -64,7 +64,7 @@ type window struct {
 	bytes   int                  // payload bytes of all events
 	tips    [][]*vertex          // by creator: the last event of each branch, by sequence number, then by ID
 	recent  []int                // by creator: number of its events that are not ancient
-	vouched []int                // by voucher: number of vouched events that are not ancient
+	vouched []int                // by member: number of events that it has vouched for (see vouch) and that are not ancient
 	next    uint64               // index of the next vertex
 	earlier uint64               // index of the next vertex added by addOlder
 
@@ -146,7 +146,7 @@ func (w *window) add(e *event.Event, self int) *vertex {
 	return v
 }
 
-// addAsLast adds an ancient event only as its creator's last event, unless a later one is held.
+// addAsLast adds an ancient event, without links to its parents, as its creator's last event. It does nothing if a later one is held.
 func (w *window) addAsLast(e *event.Event) {
 	if tips := w.tips[e.Creator]; len(tips) > 0 && tips[len(tips)-1].event.Seq >= e.Seq {
 		return
@@ -166,9 +166,9 @@ func (w *window) vouch(v *vertex, voucher int) {
 	}
 }
 
-// confirm marks v and its ancestors as confirmed. Only the payload of confirmed events is a reason to create events. On the
-// branches of a fork, each node may hold different events that no other event refers to. If each node created events to
-// order its own, no payload would get the support of enough nodes.
+// confirm marks v and its ancestors as confirmed. Only transactions in confirmed events are a reason for this node to create events. The
+// reason is that each node may hold different branches of a fork that no other member's event refers to. If each node created events to get
+// its own branches ordered, none of those branches would get the support of enough nodes.
 func (w *window) confirm(v *vertex) {
 	stack := append(make([]*vertex, 0, stackSize), v)
 	for len(stack) > 0 {
@@ -209,7 +209,7 @@ func (w *window) forked() int {
 	return n
 }
 
-// addTip makes v a tip in place of its self-parent and of an earlier event that was only kept as the creator's last.
+// addTip makes v a tip (the last event of a branch). v replaces its self-parent, and any earlier event kept only as the creator's last.
 func (w *window) addTip(v *vertex) {
 	creator := v.event.Creator
 	kept := w.tips[creator][:0]
@@ -250,9 +250,9 @@ func (w *window) allTips() []event.Tip {
 	return all
 }
 
-// landmarks returns all tips, followed by earlier events of each chain at growing distances. A peer may not know a tip,
-// because only this node has it and it is ancient to others. From the earlier events the peer can tell which part of
-// the chain this node has.
+// landmarks returns all tips, followed by earlier events of each creator at distances 1, 2, 4, … from its highest tip. A peer may not know
+// a tip, because only this node has it and it is ancient to others. From the earlier events the peer can still tell which of that creator's
+// events this node has.
 func (w *window) landmarks() []event.Tip {
 	all := w.allTips()
 	for creator, tips := range w.tips {
@@ -321,8 +321,8 @@ func (w *window) trim() {
 	}
 }
 
-// spareEvents and spareBytes bound the ancient events that are kept although all peers have them. They serve a peer that loses
-// the end of its log.
+// spareEvents and spareBytes bound the ancient events that are kept although all peers have them. They are kept in case a peer loses the
+// end of its log.
 const spareEvents, spareBytes = 8192, 8 << 20
 
 // retire removes a vertex. The highest tip of a creator is kept, because a node that has lost its data requests its own
@@ -366,8 +366,8 @@ func (w *window) mark(v *vertex, peer int) {
 	}
 }
 
-// resetKnown records that the peer has only these tips and their ancestors. It is called when the peer requests an event
-// that it was known to have, because it has lost its data or two processes run with its key.
+// resetKnown records that the peer has only these tips and their ancestors. It is called when the peer requests an event that it was known
+// to have, which happens if it has lost its data or two processes run with its key.
 func (w *window) resetKnown(peer int, tips []event.Tip) {
 	for _, v := range w.byID { // the order does not matter: each is changed independently
 		v.known.remove(peer)

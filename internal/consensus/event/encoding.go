@@ -21,7 +21,7 @@ var ErrMalformed = errors.New("malformed event")
 
 func malformed(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, what) }
 
-// Seal checks that the event is well-formed, counts its transactions and computes its ID. The creator then signs the ID.
+// Seal checks that the event is well-formed, counts its transactions and computes its ID; the event is then "sealed", and can be signed.
 func (e *Event) Seal(domain Domain) error {
 	if err := e.check(); err != nil {
 		return err
@@ -117,7 +117,7 @@ func Decode(b []byte, domain Domain) (*Event, []byte, error) {
 	return e, d.Rest, nil
 }
 
-// BirthRound returns the birth round of an event in wire form, without decoding or checking the rest.
+// BirthRound returns Event.BirthRound of an encoded event, without decoding or checking the rest.
 func BirthRound(b []byte) (uint64, error) {
 	d := newDecoder(b)
 	if d.Byte() != version {

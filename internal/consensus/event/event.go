@@ -1,10 +1,8 @@
-// Package event defines the signed event, which is a vertex of the hashgraph: its fields, canonical encoding, ID and
-// signature. It also defines what else members sign or send to each other: messages, checkpoint votes, recovery reports and
-// level promises.
+// Package event defines the signed event, which is a vertex of the hashgraph: its fields, canonical encoding, ID and signature. It also
+// defines the other data that members sign or send to each other: messages, checkpoint votes, recovery reports and level promises.
 //
-// An event's identity is a hash over its canonical encoding and its cluster's domain. The signature is not part
-// of it: a signer chooses the ECDSA nonce, so two nodes may hold different valid signatures of one event, and nothing
-// that consensus computes may depend on them.
+// An event's ID is a hash over its canonical encoding and its cluster's [Domain]. The signature is not hashed: a signer chooses the ECDSA
+// nonce, so two nodes may hold different valid signatures of one event, and no result of consensus may depend on signatures.
 package event
 
 import (
@@ -18,9 +16,8 @@ const MaxMembers = 256
 // MaxPayload bounds an event's payload in bytes.
 const MaxPayload = 17 << 20
 
-// Domain separates the events of one cluster from those of every other: the SHA-256 of its address book.
-// An event signed under one address book never verifies under another, so a member cannot replay what the
-// same keys signed in an earlier cluster.
+// Domain separates the events of one cluster and epoch from all others. In the first epoch it is the SHA-256 of the founding book. An event
+// signed under one domain never verifies under another, so a member cannot replay events that the same keys signed in an earlier cluster.
 type Domain [sha256.Size]byte
 
 // ID identifies an event: SHA-256 over the domain and the canonical encoding. The zero ID means no event.
@@ -41,12 +38,12 @@ type Parent struct {
 	ID         ID
 }
 
-// Event is one vertex. It is immutable once sealed or decoded, and then safe for concurrent use.
+// Event is one vertex of the hashgraph. It is immutable after Seal or Decode, and then safe for concurrent use.
 type Event struct {
 	Creator    int      // index of the creator in the address book
 	Seq        uint64   // 1 for a creator's first event, then one more each
 	BirthRound uint64   // the creator's first undecided round at creation, 1 at the start; never below a parent's
-	Parents    []Parent // the self-parent first (none if Seq is 1), then at most one parent per other creator, sorted by creator
+	Parents    []Parent // the creator's previous event (self-parent; none if Seq is 1), then at most one per other creator, ascending
 	Time       int64    // when the creator got the newest parent or transaction, by its own clock, ns since 1970
 	Coin       byte     // the creator's random vote, which breaks ties in elections; only bit 0 is used
 	Payload    []byte   // transactions, each a uvarint length and that many bytes
@@ -60,7 +57,7 @@ type Event struct {
 // ID returns the event's identity. The event must be sealed or decoded.
 func (e *Event) ID() ID { return e.id }
 
-// AsParent returns the claim with which a child refers to the event.
+// AsParent returns the entry that a child of the event puts into its Parents.
 func (e *Event) AsParent() Parent { return Parent{e.Creator, e.Seq, e.BirthRound, e.id} }
 
 // SelfParent returns the claimed self-parent, or nil for a creator's first event.
@@ -91,7 +88,7 @@ func (n Members) Faulty() int { return (int(n) - 1) / 3 }
 // Quorum returns the size of a supermajority: more than two thirds. Any two supermajorities share a correct member.
 func (n Members) Quorum() int { return 2*int(n)/3 + 1 }
 
-// Certifying returns how many equal votes certify a state. That is a supermajority, but at most n−1: a member that has lost
-// its disk cannot vote for the state that it wants to fetch. The result is more than f, so at least one of the votes is from a
-// correct member.
+// Certifying returns how many equal votes make a checkpoint's certificate. That is a supermajority, but at most n−1: a member that has lost
+// its disk cannot vote for the state that it wants to fetch. The result is more than f, so at least one of the votes is from a correct
+// member.
 func (n Members) Certifying() int { return max(1, min(n.Quorum(), int(n)-1)) }

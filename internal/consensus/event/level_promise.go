@@ -12,7 +12,7 @@ type LevelPromise struct {
 	Creator int
 	Level   uint64
 	Time    int64 // consensus time of the promise, in ns; the promise expires some time later
-	// Without lists the members whose promises the creator's operator does not wait for, in ascending order.
+	// Without lists, in ascending order, the members that the creator's operator has said not to wait for: their promises are not needed.
 	Without   []int
 	Signature Signature
 }
@@ -26,12 +26,12 @@ func (p *LevelPromise) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
 	return err
 }
 
-// Verify reports whether the promise was signed with the given key, in low-s form.
+// Verify reports whether the promise was signed with the given key. The signature must be in the form that [Signature] describes.
 func (p *LevelPromise) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return p.Signature.verify(key, p.hash(domain))
 }
 
-// hash returns what is signed.
+// hash returns the hash that is signed.
 func (p *LevelPromise) hash(domain Domain) [sha256.Size]byte {
 	b := append([]byte(promisePrefix), domain[:]...)
 	return sha256.Sum256(p.appendSigned(b))

@@ -13,7 +13,7 @@ const (
 	MaxMessageVotes  = 256
 )
 
-// Bits of a message's first byte. The last one says that votes follow the events.
+// Bits of a message's first byte. flagVotes says that votes follow the events.
 const (
 	flagBoot byte = 1 << iota
 	flagAnswer
@@ -31,19 +31,18 @@ type Tip struct {
 
 // Message is a gossip message from one node to a peer. All parts are optional.
 type Message struct {
-	// Events are pushed by the sender or answer a Want. Each event's parents come before it, unless the sender assumes that
-	// the receiver has them.
+	// Events are sent unasked, or in answer to a Want. Each event's parents come before it, unless the sender assumes that the receiver has
+	// them.
 	Events []*Event
-	// Want asks for these events and for those of their ancestors that Tips does not cover.
+	// Want asks for these events and for their ancestors, except those that the sender has according to Tips.
 	Want []ID
-	// Tips lists the sender's tips, sorted by creator, sequence number and ID. A node that has just started learns its own
-	// last event from them. In a message with Want, some earlier events of each chain follow, in case the receiver does not
-	// know a tip.
+	// Tips lists the sender's tips, sorted by creator, sequence number and ID. A node that has just started learns its own last event from
+	// them. In a message with Want, some earlier events of each creator follow, in case the receiver does not know a tip.
 	Tips []Tip
 	// Votes are members' checkpoint votes. Decoding does not verify their signatures.
 	Votes []Vote
-	// Boot means that the sender has just started and does not create events yet. It only counts in messages with Tips or
-	// Answer. Unless Answer is set too, it asks the receiver to reply with its tips at once.
+	// Boot means that the sender has just started and does not create events yet. The flag is only meaningful in messages with Tips or Answer.
+	// Unless Answer is set too, it asks the receiver to reply with its tips at once.
 	Boot bool
 	// Answer means that Tips is the reply to a message with Boot.
 	Answer bool
@@ -52,8 +51,8 @@ type Message struct {
 // Append appends the message's encoding.
 func (m *Message) Append(dst []byte) []byte { return m.append(dst, (*Event).Append) }
 
-// Parts returns the message's encoding as a list of slices, the first of which extends dst. Payloads whose length reaches the argument
-// least get a slice of their own and are not copied.
+// Parts returns the message's encoding as a list of slices, the first of which extends dst. A payload whose length is >= least gets a slice
+// of its own and is not copied.
 func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
 	last := m.append(dst, func(e *Event, dst []byte) []byte {
 		if len(e.Payload) < least {
@@ -106,7 +105,7 @@ func (m *Message) appendVotes(dst []byte) []byte {
 	return dst
 }
 
-// DecodeMessage reads a message that fills b. Its events keep references into b.
+// DecodeMessage decodes a message that takes up all of b. Its events keep references into b.
 func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	d := newDecoder(b)
 	flags := d.Byte()
@@ -136,7 +135,7 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 		m.Votes = d.votes()
 	}
 	if d.Err == nil && len(d.Rest) > 0 {
-		d.Fail("bytes behind the message")
+		d.Fail("extra bytes after the message")
 	}
 	if d.Err != nil {
 		return nil, d.Err

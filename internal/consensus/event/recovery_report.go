@@ -16,8 +16,8 @@ type RecoveryReport struct {
 	Anew      bool // the member's operator allows the cluster to start again with an empty state
 
 	Round uint64            // the last round that the member decided
-	State [sha256.Size]byte // digest of the state with which a new epoch would begin; zero if the member is still advancing
-	// Random makes the next epoch's domain differ from all earlier ones. The member chooses a new value at each start.
+	State [sha256.Size]byte // digest of the state that a new epoch would begin with; zero while the member still decides rounds
+	// Random makes the next epoch's [Domain] differ from all earlier ones. The member chooses a new value at each start.
 	Random [16]byte
 	// Next is the domain of the epoch that begins with State, or zero. By setting it the member seals State: it promises never
 	// to create another event in the current epoch.
@@ -48,12 +48,12 @@ func (r *RecoveryReport) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) 
 	return err
 }
 
-// Verify reports whether the report was signed with the given key, in low-s form.
+// Verify reports whether the report was signed with the given key. The signature must be in the form that [Signature] describes.
 func (r *RecoveryReport) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return r.Signature.verify(key, r.hash(domain))
 }
 
-// hash returns what is signed.
+// hash returns the hash that is signed.
 func (r *RecoveryReport) hash(domain Domain) [sha256.Size]byte {
 	b := append([]byte(reportPrefix), domain[:]...)
 	return sha256.Sum256(r.appendSigned(b))
@@ -90,7 +90,7 @@ func DecodeRecoveryReport(b []byte) (RecoveryReport, []byte, error) {
 	r := RecoveryReport{Creator: d.member()}
 	flags := d.Byte()
 	if flags&^allReportFlags != 0 {
-		d.Fail("unknown flags of a stand")
+		d.Fail("unknown flags in a recovery report")
 	}
 	r.Forgotten, r.Unsettled = flags&flagForgotten != 0, flags&flagUnsettled != 0
 	r.Waits, r.Anew = flags&flagWaits != 0, flags&flagAnew != 0

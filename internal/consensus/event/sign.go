@@ -13,11 +13,11 @@ import (
 	"golang.org/x/crypto/cryptobyte/asn1"
 )
 
-// halfOrder is half of the P-256 group order, and the maximum of s. Both s and order−s would be valid ECDSA; allowing only the
-// lower one keeps anybody without the key from deriving a second signature.
+// halfOrder is half of the P-256 group order, and the maximum of a signature's s ("low-s form"). Both s and order−s would be valid ECDSA;
+// allowing only the lower one keeps anybody without the key from deriving a second signature.
 var halfOrder = new(big.Int).Rsh(elliptic.P256().Params().N, 1)
 
-// Sign signs the sealed event with its creator's key.
+// Sign signs the event with its creator's key. Seal must have been called before.
 func (e *Event) Sign(key *ecdsa.PrivateKey) (err error) {
 	e.Signature, err = sign(key, e.id)
 	return err

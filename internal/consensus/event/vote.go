@@ -15,8 +15,8 @@ type Vote struct {
 	Signature Signature
 }
 
-// votePrefix starts the signed bytes of a vote. The signed bytes of an event start with the cluster's [Domain], which is a hash that
-// nobody can make begin with these 24 bytes. So a vote's signature is never valid for an event.
+// votePrefix starts the signed bytes of a vote. The signed bytes of an event start with the cluster's [Domain], which is a hash, and it is
+// infeasible to find a hash that begins with these 24 bytes. So a vote's signature is never valid for an event.
 const votePrefix = "foxmq checkpoint vote 1\n"
 
 // Sign signs the vote with its creator's key.
@@ -25,7 +25,7 @@ func (v *Vote) Sign(key *ecdsa.PrivateKey, domain Domain) (err error) {
 	return err
 }
 
-// Verify reports whether the vote was signed with the given key, in low-s form.
+// Verify reports whether the vote was signed with the given key. The signature must be in the form that [Signature] describes.
 func (v *Vote) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 	return v.Signature.verify(key, v.hash(domain))
 }
@@ -60,7 +60,7 @@ func (d *decoder) vote() (v Vote) {
 func (d *decoder) votes() []Vote {
 	n := d.count(MaxMessageVotes)
 	if n == 0 {
-		d.Fail("votes announced, but none")
+		d.Fail("the flag for votes is set, but there are none")
 	}
 	var votes []Vote
 	for ; n > 0 && d.Err == nil; n-- {

@@ -13,22 +13,21 @@ const (
 // The first three bytes describe the cluster:
 //
 //	0  members, 1 to 7
-//	1  coin period, 3 to 6; rounds kept; how long a step lasts
+//	1  consensus.Config.CoinPeriod, 3 to 6; consensus.Config.RoundsKept; the duration of a step (one event is created per step)
 //	2  two members that may be faulty, 4 bits each; 15 means all members
 //
 // Each event is described by six bytes:
 //
-// 0  low 4 bits: how many members are skipped; high 4 bits: the delay, in steps, until the event reaches the node whose insertion order
-// the graph records
-//
-//	1  a bit for each member that gives no other-parent
-//	2  a bit for each member that gives an older event than its latest
-//	3  how much older; the state of the clock; transactions
-//	4  coin
+//	0  low 4 bits: how many members the rotation skips; high 4 bits: the delay, in steps, until the event reaches the observer,
+//	   an extra node whose order of insertion becomes the order of Graph.Events
+//	1  a bit for each member of which the event takes no parent
+//	2  a bit for each member of which the event takes an older event than the latest as a parent
+//	3  how much older; whether the creator's clock is right, stopped, slow or fast; the number of transactions
+//	4  event.Event.Coin
 //	5  low 4 bits: how a faulty member falsifies the event; high 4 bits: where or by how much
 //
-// Correct members only use parents that they could insert together with all ancestors, and set the birth round
-// accordingly. Their clocks may be wrong and their choice of parents unusual, because consensus must not depend on
+// Correct members only use parents that they could insert together with all ancestors, and give each event the first round that they have
+// not decided as its birth round. Their clocks may be wrong and their choice of parents unusual, because consensus must not depend on
 // either.
 func FromBytes(data []byte, open Open) *Graph {
 	var head [headBytes]byte
@@ -50,7 +49,7 @@ func FromBytes(data []byte, open Open) *Graph {
 type step struct {
 	skip   int
 	delay  int  // steps until the event reaches the observer
-	others byte // a bit for each member that provides an other-parent
+	others byte // a bit for each other member of which the event takes a parent
 	older  byte // a bit for each member whose parent is not its latest event
 	back   int  // how many events before the latest the older ones are
 	clock  int

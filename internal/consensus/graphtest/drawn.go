@@ -14,12 +14,12 @@ import (
 //	a1      b1      c1      d1
 //	a2:bcd  .       c2:b    d2:a1
 //
-// The name of an event is its member's letter and its sequence number. Events of a second branch have a prime (d2'). A
-// dot means that there is no event. The time of an event is its row number in ms. Events in the same row cannot be each
-// other's parents. The name may be followed by, in this order:
+// The name of an event is its member's letter and its sequence number. Events on the second branch of a fork have a prime (d2'). A dot
+// means that there is no event. The time of an event is its row number in ms. Events in the same row cannot be each other's parents. The
+// name may be followed by these suffixes, in this order (docs/consensus.md, section The graph, defines the terms):
 //
-//	-d2     the self-parent; otherwise it is the latest of the column. So d3'-d2 starts a branch.
-//	@2      the birth round; otherwise it is the pending one.
+//	-d2     the self-parent; by default the member's latest event. So d3'-d2 starts a branch.
+//	@2      the birth round; by default the first undecided round.
 //	!1      the coin, 0 to 255; otherwise it is 0.
 //	:b,d2'  the other-parents, by ascending creator: a letter takes that member's latest event in the rows above,
 //	        a name that event. Only names need commas around them.
@@ -27,9 +27,9 @@ import (
 // Each of these keywords has a line of its own. The first three must come before all rows:
 //
 //	members 4   the size of the cluster, if the last members have no event
-//	coin 3      the coin period, if it is not the default
-//	kept 1      the rounds kept, if they are not the default
-//	snapshot    here another node starts from a snapshot
+//	coin 3      consensus.Config.CoinPeriod, if it is not the default
+//	kept 1      consensus.Config.RoundsKept, if it is not the default
+//	snapshot    calls Scene.Snapshot: at this point another node starts from a snapshot
 type Drawn struct {
 	Members    int
 	CoinPeriod int
@@ -118,7 +118,7 @@ func (d *Drawn) run(cells []string, time int64, s Scene) error {
 	return nil
 }
 
-// event creates the event that a cell describes. Its name is its transaction, so that all events have different IDs.
+// event creates the event that a cell describes. The event's name is its only transaction, so that all events have different IDs.
 func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, string, error) {
 	head, parents, _ := strings.Cut(cell, ":")
 	head, coin := cutNumber(head, "!", 0)
@@ -142,7 +142,7 @@ func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, stri
 	}
 	ev.Parents = append(ev.Parents, others...)
 	if want := fmt.Sprintf("%c%d", name[0], ev.Seq); strings.TrimRight(name, "'") != want {
-		return nil, "", fmt.Errorf("is %s by its self-parent", want)
+		return nil, "", fmt.Errorf("must be named %s, given its self-parent", want)
 	}
 	if d.byName[name] != nil {
 		return nil, "", fmt.Errorf("is drawn twice")
@@ -154,7 +154,7 @@ func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, stri
 	return ev, name, nil
 }
 
-// cutNumber removes a suffix such as "@2" from head and returns the number. Without such a suffix, the number is the last argument.
+// cutNumber removes a suffix such as "@2" from head and returns the number. Without such a suffix, it returns head and otherwise.
 func cutNumber(head, sign string, otherwise uint64) (string, uint64) {
 	before, digits, found := strings.Cut(head, sign)
 	if !found {

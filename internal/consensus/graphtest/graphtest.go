@@ -9,15 +9,15 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// View is the part of a node's consensus that is needed to generate a graph. Correct members create events with the
-// pending round as the birth round.
+// View is the part of a node's consensus engine that is needed to generate a graph. Correct members give their events the result of
+// Pending, the first undecided round, as event.Event.BirthRound.
 type View interface {
 	Insert(ev *event.Event) []consensus.Round
 	Pending() uint64
 	Ancient() uint64
 }
 
-// Open returns the view of a node without events.
+// Open is a function that returns a new, empty View. Its arguments are as in consensus.Config.
 type Open func(members, coinPeriod, roundsKept int) View
 
 // Graph is a hashgraph with its consensus parameters.

@@ -49,12 +49,12 @@ func (w *world) selfParent(n *node) *event.Event {
 		return nil
 	}
 	if len(tips) == 0 {
-		return n.own[len(n.own)-1] // its latest event is not inserted yet, or is ancient
+		return n.own[len(n.own)-1] // the member's latest event is not inserted yet, or is ancient
 	}
 	return tips[w.rng.IntN(len(tips))]
 }
 
-// otherParents chooses at random among the tips that the member knows, at most one for each creator.
+// otherParents chooses parents at random among the newest events (tips) that the member knows of other creators, at most one of each.
 func (w *world) otherParents(n *node) []*event.Event {
 	share := w.fewest + (1-w.fewest)*w.rng.Float64()
 	lone := w.rng.Float64() < w.lone

@@ -10,30 +10,30 @@ type plan struct {
 	roundsKept int
 	events     int
 
-	fewest   float64 // minimum share of the other members' tips that an event takes as parents, 0 to 1
-	lone     float64 // probability of an event with at most one other-parent
+	fewest   float64 // minimum fraction of the other members whose newest event an event takes as a parent, 0 to 1
+	lone     float64 // probability that an event has at most one parent from another member
 	delay    int     // maximum delay of an event from its creator to another member, in steps
 	lockstep bool    // members create events in round-robin order instead of at random
-	halves   float64 // probability that an event takes parents of its creator's own half of the members only
+	halves   float64 // probability that an event takes parents only from its creator's half of the members (even or odd numbers)
 	far      int     // additional delay to the other half, in steps
 
 	silent int // members that never create events
 	slow   int // members that send most of their events late
 	late   int // maximum additional delay of a slow member, in steps
 
-	faulty     int     // Byzantine members; the next five fields say what they do
+	faulty     int     // number of Byzantine members; the next five fields describe their behaviour
 	fork       float64 // probability that a faulty member starts another branch
-	branches   int     // maximum number of branches
-	deep       int     // how far below its tip a branch may start, in events
+	branches   int     // maximum number of branches into which a faulty member forks
+	deep       int     // how many events before the member's latest one a branch may start
 	fabricate  float64 // probability of a claim about a parent that is not true
-	misdate    float64 // probability of a birth round that is not the pending one
+	misdate    float64 // probability of a birth round other than the creator's first undecided round
 	clock      int64   // ns per step
 	skew       int64   // maximum offset of a member's clock, in ns
 	frozen     float64 // share of the members whose clock stands still
-	commonView bool    // all members use the observer's pending round, to save time
+	commonView bool    // all members share one consensus engine, to save time
 }
 
-// kinds are the kinds of graphs. Each modifies the default plan. Its weight is its relative frequency.
+// kinds are the kinds of graphs. Each kind modifies the default plan, and is chosen with a frequency proportional to its weight.
 var kinds = []struct {
 	name   string
 	weight int
@@ -130,7 +130,7 @@ func (p *plan) refine(rng *rand.Rand) {
 	}
 }
 
-// makeLong plans about 60 decided rounds, so that most events become ancient.
+// makeLong changes the plan to a graph with about 60 decided rounds, so that most events become ancient.
 func (p *plan) makeLong(rng *rand.Rand) {
 	p.members = 1 + rng.IntN(4)
 	p.events = 170 * p.members

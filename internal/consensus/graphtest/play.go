@@ -86,7 +86,7 @@ func (p *play) end() {
 	}
 }
 
-// offerWithAncestors offers an event and what it descends from to a member, and reports whether the member could insert it.
+// offerWithAncestors offers an event and its ancestors to a member, and reports whether the member could insert the event.
 func (p *play) offerWithAncestors(a *author, ev *event.Event) bool {
 	if id := ev.ID(); !a.offered[id] {
 		a.offered[id] = true
@@ -100,7 +100,7 @@ func (p *play) offerWithAncestors(a *author, ev *event.Event) bool {
 	return a.known[ev.ID()]
 }
 
-// event creates the next event of a member as a correct member would, except that a fork has another self-parent.
+// event creates the next event of a member as a correct member would, except that it builds on an older event if the step forks.
 func (p *play) event(a *author, s step) *event.Event {
 	ev := &event.Event{Creator: a.creator, Seq: 1, Coin: s.coin, Time: p.clock(s.clock)}
 	if sp := p.selfParent(a, s); sp != nil {
@@ -123,7 +123,7 @@ func (p *play) event(a *author, s step) *event.Event {
 	return ev
 }
 
-// latestBut returns the member's latest event after skipping the given number, or nil if there is none.
+// latestBut returns the member's event that lies few events before its latest, or nil if there is none.
 func (a *author) latestBut(few int) *event.Event {
 	if few >= len(a.made) {
 		return nil
@@ -171,14 +171,14 @@ type lie int
 const (
 	honest       lie = 0
 	branch       lie = iota + 3 // forks from an older event
-	start                       // starts a new chain
+	start                       // forks by creating another first event
 	wrongSeq                    // claims that a parent has another sequence number
 	wrongBirth                  // claims that a parent has another, lower birth round
-	wrongID                     // claims that a parent has another one's id
+	wrongID                     // gives a parent the ID of another parent
 	noSuchParent                // claims an ancient parent that does not exist
 	early                       // has a time that is not after its self-parent's
 	lowBirth                    // has the lowest birth round that its parents allow
-	highBirth                   // has a birth round that is not pending yet
+	highBirth                   // has a birth round that its creator has not reached yet
 )
 
 // lie falsifies an event as the step says, and reports whether that is faulty behaviour.
@@ -202,7 +202,7 @@ func (p *play) lie(a *author, ev *event.Event, s step) bool {
 	return true
 }
 
-// fabricate makes a claim about a parent untrue, so that there is no link to it.
+// fabricate makes a claim about a parent untrue, so that consensus does not link the event to that parent.
 func (p *play) fabricate(a *author, ev *event.Event, claim *event.Parent, s step) {
 	own := claim.Creator == ev.Creator
 	switch s.lie {

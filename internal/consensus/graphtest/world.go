@@ -22,7 +22,7 @@ type world struct {
 	order    []*event.Event
 }
 
-// node is one member and what it knows.
+// node is one member with the events that it knows.
 type node struct {
 	*Intake
 	creator int
@@ -123,7 +123,7 @@ func (n *node) receive(step int) (inserted []*event.Event) {
 	return inserted
 }
 
-// take offers the event to the intake and notes the new tips.
+// take offers the event to the node's Intake, updates the node's tips, and returns the events that were inserted.
 func (n *node) take(ev *event.Event) []*event.Event {
 	inserted, _ := n.Offer(ev)
 	for _, x := range inserted {

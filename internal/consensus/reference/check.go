@@ -2,8 +2,8 @@ package reference
 
 import "fmt"
 
-// Check makes this reference implementation verify, from now on, the invariants that hold for every graph with at most f faulty members.
-// Violation returns the result.
+// Check makes the oracle verify, from now on, the invariants that hold for every graph with at most f faulty members. Violation returns the
+// result. docs/consensus.md defines the terms of this file in sections Rounds, Seeing and Fame.
 func (o *Oracle) Check() { o.check = true }
 
 // Violation returns the first violation of an invariant since Check, or nil.
@@ -28,7 +28,7 @@ type witnessKey struct {
 // verifyEvent checks one event; the map strong collects the witnesses that any event strongly sees.
 func (o *Oracle) verifyEvent(x *vertex, strong map[witnessKey]*vertex) error {
 	if x.round < x.parentRound {
-		return fmt.Errorf("a child's round ≥ its parents': %s is of round %d, a parent of %d",
+		return fmt.Errorf("a child's round is below its parent's: %s has round %d, a parent has round %d",
 			x.ID(), x.round, x.parentRound)
 	}
 	for _, w := range x.stronglySees {
@@ -37,15 +37,15 @@ func (o *Oracle) verifyEvent(x *vertex, strong map[witnessKey]*vertex) error {
 		}
 		key := witnessKey{w.round, w.Creator}
 		if other := strong[key]; other != nil && other != w {
-			return fmt.Errorf("no two branches of a fork are both strongly seen: %s and %s are", w.ID(), other.ID())
+			return fmt.Errorf("two branches of a fork are both strongly seen: %s and %s", w.ID(), other.ID())
 		}
 		strong[key] = w
 	}
 	return nil
 }
 
-// verifyElection checks the election of the pending round: every tally is over a supermajority, and what one
-// voter decides no other decides otherwise.
+// verifyElection checks the election of the pending round: every voter that counts votes counts those of a supermajority, and no two voters
+// decide a candidate differently.
 func (o *Oracle) verifyElection() error {
 	for _, c := range o.graph {
 		if !o.candidate(c) {
@@ -55,17 +55,17 @@ func (o *Oracle) verifyElection() error {
 		for _, v := range o.graph {
 			if v.witness() && v.round >= c.round+2 {
 				if yes, no := o.tally(v, c); yes+no < o.quorum {
-					return fmt.Errorf("every tally has ≥ q creators: %s has %d", v.ID(), yes+no)
+					return fmt.Errorf("voter %s counts only %d votes, fewer than a supermajority", v.ID(), yes+no)
 				}
 			}
 			verdict := o.verdict(v, c)
 			if verdict != Undecided && settled != Undecided && verdict != settled {
-				return fmt.Errorf("decided fame never flips: %s is decided both ways", c.ID())
+				return fmt.Errorf("candidate %s is decided to be both famous and not famous", c.ID())
 			}
 			settled = max(settled, verdict)
 		}
 		if o.late(c) && settled == Famous {
-			return fmt.Errorf("decided fame never flips: %s is late and famous", c.ID())
+			return fmt.Errorf("candidate %s came too late to be famous, but is voted famous", c.ID())
 		}
 	}
 	return nil

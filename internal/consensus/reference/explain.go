@@ -2,7 +2,7 @@ package reference
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// Explanation describes how a round was decided, in enough detail to follow each step.
+// Explanation describes step by step how a round was decided. docs/consensus.md defines the terms in sections Seeing, Fame and Order.
 type Explanation struct {
 	Round      uint64
 	Candidates []Candidate // in the order of arrival, like Voters
@@ -10,7 +10,7 @@ type Explanation struct {
 	Received   []Received // in their final order
 }
 
-// Candidate is a witness of the round.
+// Candidate is a witness (a member's first event) of the round. The election decides whether it is famous.
 type Candidate struct {
 	ID   event.ID
 	Fame Fame
@@ -28,18 +28,18 @@ type Voter struct {
 
 // Vote is a voter's vote on a candidate.
 type Vote struct {
-	Yes, No int  // electors' votes; 0 at distance 1
+	Yes, No int  // the votes of the witnesses in Voter.Saw; 0 if Voter.Distance is 1
 	Vote    bool // the voter's own vote
-	Coin    bool // the vote was decided by the coin
-	Verdict Fame // what the vote decides
+	Coin    bool // the vote is the random bit in the voter's event
+	Verdict Fame // the fame that this vote decides, or Undecided
 }
 
-// Received is an event with its sort keys.
+// Received is an event that the round orders, with its sort keys.
 type Received struct {
 	ID         event.ID
-	Times      []int64 // when the judges' creators first had it, ns, ascending
-	Generation int     // depth among the events that this round orders
-	Whitened   event.ID
+	Times      []int64  // when the judges' creators first had it, ns, ascending
+	Generation int      // depth among the events that this round orders
+	Whitened   event.ID // the ID XOR the judges' IDs; the last sort key
 }
 
 // Watch makes the oracle call f with the explanation of each round that it decides.

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Fame is the result of the election for a witness of the pending round.
+// Fame is the result of the election for a witness of the pending round. docs/consensus.md, section Fame, defines this file's terms.
 type Fame int
 
 // Results of an election.
@@ -65,8 +65,8 @@ func (o *Oracle) late(c *vertex) bool {
 	return false
 }
 
-// verdict returns what the vote of v decides about c. At distance 1, it is based on all first votes up to v. At higher
-// distances, it is based on the tally of v alone, and nothing is decided in coin rounds.
+// verdict returns the fame of c that the vote of v decides. If v is one round above c, the result depends on all votes of that round up to
+// v's. If v is higher, it depends only on the votes that v counts, and nothing is decided in coin rounds (see flips).
 func (o *Oracle) verdict(v, c *vertex) Fame {
 	d := v.round - c.round
 	switch {
@@ -87,8 +87,8 @@ func (o *Oracle) verdict(v, c *vertex) Fame {
 	return Undecided
 }
 
-// unanimous returns what the first votes on c, up to that of the voter given as last, decide: the vote that every member has
-// cast at least once.
+// unanimous decides the fame of c from the votes of the round after c's, up to and including the voter last. If every member has voted YES
+// at least once, c is famous; if every member has voted NO at least once, it is not.
 func (o *Oracle) unanimous(last, c *vertex) Fame {
 	yes, no := map[int]bool{}, map[int]bool{}
 	for _, v := range o.graph[:slices.Index(o.graph, last)+1] {
@@ -109,8 +109,8 @@ func (o *Oracle) unanimous(last, c *vertex) Fame {
 	return Undecided
 }
 
-// tally counts the votes of the witnesses, one round below v, that firstWitness(v) strongly sees. It does not use what v
-// itself strongly sees: with forks, those may be other witnesses.
+// tally counts the votes of the witnesses, one round below v, that firstWitness(v) strongly sees. It does not use the witnesses that v
+// itself strongly sees: with forks, those may be different ones.
 func (o *Oracle) tally(v, c *vertex) (yes, no int) {
 	for _, w := range firstWitness(v).stronglySees {
 		switch {
@@ -146,8 +146,8 @@ func (o *Oracle) castVote(v, c *vertex) bool {
 	return yes >= no
 }
 
-// flips reports whether v votes with its coin. It does so in every coinPeriod-th round of voting, unless a supermajority of
-// the votes that it counts agree.
+// flips reports whether v's vote is the random bit in its event (its coin). That is so in every coinPeriod-th round of voting, unless a
+// supermajority of the votes that v counts agree.
 func (o *Oracle) flips(v, c *vertex) bool {
 	if (v.round-c.round)%int64(o.coinPeriod) != 0 {
 		return false
@@ -165,8 +165,8 @@ func firstVote(v, c *vertex) bool {
 	return sees(v, c)
 }
 
-// sees reports whether v sees c, rather than no or another witness of c's creator and round. If v sees a witness of a later
-// round, the search goes down that witness's self-chain.
+// sees reports whether v sees c; it does not if it sees no witness of c's creator and round, or another one. If v sees that creator's
+// witness of a later round, the search goes back through the creator's earlier events.
 func sees(v, c *vertex) bool {
 	w := firstSee(v, c.Creator)
 	for w != nil && w.round > c.round {

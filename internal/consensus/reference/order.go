@@ -43,7 +43,7 @@ func (o *Oracle) decide(judges []*vertex) consensus.Round {
 // receive returns the common ancestors of the judges that are neither ancient nor ordered before, in the order
 // of arrival.
 func (o *Oracle) receive(judges []*vertex) []received {
-	have := map[*vertex][]bool{} // for each judge and its self-ancestors: which events are its ancestors
+	have := map[*vertex][]bool{} // for each judge and its creator's earlier events: the result of Oracle.ancestors
 	for _, j := range judges {
 		have[j] = o.ancestors(j)
 	}
@@ -80,8 +80,8 @@ func (o *Oracle) ancestors(x *vertex) []bool {
 	return found
 }
 
-// firstHad returns, for each judge, the time of its oldest self-ancestor that descends from x, in ascending order. It caches
-// the ancestor sets that it computes in the map named have.
+// firstHad returns when each judge's creator first had x, in ascending order: the time of the oldest event that descends from x, among the
+// judge and its creator's earlier events. It caches the results of Oracle.ancestors in the map have.
 func (o *Oracle) firstHad(judges []*vertex, x *vertex, have map[*vertex][]bool) []int64 {
 	var times []int64
 	for _, j := range judges {
@@ -120,7 +120,7 @@ func order(set []received, judges []*vertex) {
 	})
 }
 
-// whitener returns the XOR of the judges' IDs, with which event IDs are whitened.
+// whitener returns the XOR of the judges' IDs. The function order XORs each event's ID with it.
 func whitener(judges []*vertex) (white event.ID) {
 	for _, j := range judges {
 		white = xor(white, j.ID())
@@ -143,8 +143,8 @@ func xor(a, b event.ID) event.ID {
 	return a
 }
 
-// expireAncient raises the ancient threshold to the lowest birth round among the judges of the oldest round kept. It returns the
-// events that became ancient without being ordered, in the order of arrival.
+// expireAncient raises the birth round below which events are ancient to the lowest birth round among the judges of the oldest of the last
+// roundsKept rounds. It returns the events that became ancient without being ordered, in the order of arrival.
 func (o *Oracle) expireAncient() []*event.Event {
 	least := o.judges[0].BirthRound
 	for _, j := range o.judges {

@@ -41,15 +41,14 @@ type vertex struct {
 	*event.Event
 	index   int       // index in Oracle.graph
 	parents []*vertex // the parents that match the event's claims, in the event's order
-	self    *vertex   // the self-parent, if a link to it exists
+	self    *vertex   // the creator's previous event, if it is among parents
 	ordered bool      // a decided round has ordered it
 	stale   bool      // became ancient before it was ordered
 
 	facts // computed anew in each evaluation
 }
 
-// New returns an oracle without events. Every coinPeriod-th round of voting is a coin round. Events are ancient when
-// their birth round is below those of the judges of the latest roundsKept decided rounds.
+// New returns an oracle without events. The arguments mean the same as Members, CoinPeriod and RoundsKept in [consensus.Config].
 func New(members, coinPeriod, roundsKept int) *Oracle {
 	return &Oracle{
 		members: members, quorum: 2*members/3 + 1,
@@ -65,7 +64,7 @@ func (o *Oracle) Begin(round uint64, time int64) {
 	o.pending, o.ancient, o.last = round+1, round+1, time
 }
 
-// Insert adds a sealed event and returns the rounds that it decided. Each parent must have been inserted before or be
+// Insert adds an event whose ID has been computed, and returns the rounds that it decided. Each parent must have been inserted before or be
 // ancient. Known and ancient events are ignored.
 func (o *Oracle) Insert(ev *event.Event) []consensus.Round {
 	if o.byID[ev.ID()] != nil || ev.BirthRound < o.ancient {
@@ -94,7 +93,7 @@ func (o *Oracle) Insert(ev *event.Event) []consensus.Round {
 	}
 }
 
-// add adds the event and links it to those of its parents that match its claims.
+// add adds the event and links it to those of its parents that match the event's description of them in Event.Parents.
 func (o *Oracle) add(ev *event.Event) {
 	x := &vertex{Event: ev, index: len(o.graph)}
 	for i := range ev.Parents {
@@ -141,7 +140,7 @@ func (o *Oracle) RoundOf(id event.ID) int64 {
 	return consensus.NegInf
 }
 
-// Witness reports whether the event is a witness.
+// Witness reports whether the event is a witness: its creator's first event in a round.
 func (o *Oracle) Witness(id event.ID) bool {
 	x := o.byID[id]
 	return x != nil && x.witness()

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// facts are the results computed for an event, given the judges of the latest decided round.
+// facts are the results computed for an event, given the latest judges. docs/consensus.md, sections Rounds and Seeing, defines the terms.
 type facts struct {
 	round        int64     // consensus.NegInf if the event takes no part in elections
 	parentRound  int64     // the highest round of its parents
@@ -94,10 +94,10 @@ func lastSee(x *vertex, m int) *vertex {
 	return x.lastSee[m]
 }
 
-// firstSee is the first witness, on its self-chain, of the round of lastSee(x, m).
+// firstSee returns the witness of member m with which the round of lastSee(x, m) begins on that event's self-chain.
 func firstSee(x *vertex, m int) *vertex { return firstSelfWitness(lastSee(x, m)) }
 
-// seeThru is the witness of m that x sees through k.
+// seeThru returns the witness of member m that x sees through member k, that is, the one seen by the latest event of k that x sees.
 func seeThru(x *vertex, m, k int) *vertex {
 	if m == k && m == x.Creator {
 		return firstSelfWitness(x.self)

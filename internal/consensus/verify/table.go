@@ -15,10 +15,10 @@ const (
 	// tableAfter is the number of valid signatures after which a member's key gets a table of precomputed multiples. Verifying that
 	// many costs about as much as building the table.
 	tableAfter = 128
-	// maxWidth is the largest digit width in bits. It gives tables of 1.2 MiB. One more bit would double that, and save only 2
-	// of 26 point additions.
+	// maxWidth is the largest digit width in bits (see table). It gives tables of 1.2 MiB. One more bit would double that, and save only 2 of
+	// 26 point additions.
 	maxWidth = 10
-	// maxPoints bounds the tables of all members together to 16 MiB.
+	// maxPoints limits the number of curve points in the tables of all members, so that they take at most 16 MiB.
 	maxPoints = 16 << 20 / 96
 )
 
@@ -60,14 +60,14 @@ var (
 	halfOrder = new(big.Int).Rsh(order, 1)
 )
 
-// table holds multiples of a public key Q, so that multiplying Q takes one addition for each digit of the scalar and no
-// doubling. Its timing depends on its inputs, which are all public. It is immutable.
+// table holds multiples of a public key Q. To multiply Q by a scalar, the scalar is split into digits of width bits; each digit then takes
+// one point addition, and no doubling is needed. The timing depends on the inputs, which are all public. A table is immutable.
 type table struct {
 	width int                  // bits of a digit
 	rows  [][]nistec.P256Point // rows[i][d-1] is d × 2^(i×width) × Q
 }
 
-// shape returns the dimensions of a table. Digits are signed, which halves the columns and may carry into a 257th bit.
+// shape returns the dimensions of a table. Digits may be negative, which halves the columns but may cause a carry into a 257th bit.
 func shape(width int) (rows, columns int) { return 256/width + 1, 1 << (width - 1) }
 
 // newTable returns the table of a key, or nil if the key is not a point of P-256.
@@ -115,8 +115,8 @@ func (t *table) addMultiple(sum *nistec.P256Point, k *big.Int) {
 	}
 }
 
-// verify is ECDSA verification (FIPS 186-5, 6.4.2) of a signature in low-s form. It must agree with [event.Event.Verify] on
-// every input: nodes that disagree on one signature build different graphs.
+// verify is ECDSA verification (FIPS 186-5, 6.4.2), and also requires s to be at most half the group order. It must agree with
+// [event.Event.Verify] on every input: nodes that disagree on one signature build different graphs.
 func (t *table) verify(hash event.ID, sig *event.Signature) bool {
 	var r, s, w, u, product, quotient big.Int
 	r.SetBytes(sig[:32])

@@ -74,8 +74,8 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 	return kept
 }
 
-// Known counts the events that are in the cache (known), and the others whose birth round is below the argument ancient, so that they
-// are too old to be ordered (late).
+// Known counts the events whose signature has been verified recently (known). Of the other events, it counts those that are too old to be
+// ordered, because their birth round is below the argument ancient (late).
 func (v *Verifier) Known(events []*event.Event, ancient uint64) (known, late int) {
 	for _, e := range events {
 		switch {
@@ -149,7 +149,7 @@ func (m *cache[K]) has(key K) bool {
 	return ok
 }
 
-// add adds a key. When the recent generation is full, it replaces the older one.
+// add adds a key. If the map recent is full, it first becomes the map older, whose keys are dropped.
 func (m *cache[K]) add(key K) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
