@@ -12,13 +12,13 @@ import (
 // asideMark begins the suffix of a directory that was set aside.
 const asideMark = "aside-"
 
-// maxAside is how many set-aside directories are kept, besides the last one with which the node took part in its cluster.
+// maxAside is how many set-aside directories are kept. The last one that the node used as a cluster member is kept in addition.
 const maxAside = 2
 
-// SetAside moves the contents of a data directory aside for inspection and returns the new path: dir, ".aside-" and the suffix. If
-// the directory cannot be renamed, since it is a mount point or a symbolic link or its parent is read-only, its contents move to
-// "aside-" and the suffix within it. Later suffixes must sort after earlier ones. Only the last two directories are kept, and the
-// last one from which the node took part in its cluster. The directory must not be open.
+// SetAside moves a data directory out of the way, so that an operator can inspect it, and returns the new path: dir + ".aside-" + suffix.
+// If dir cannot be renamed (it is a mount point or a symbolic link, or its parent is read-only), its contents move to the subdirectory
+// "aside-" + suffix. Later suffixes must sort after earlier ones. Older set-aside directories are deleted, except for the last two and the
+// last one that the node used as a cluster member. The directory must not be open.
 func SetAside(dir, suffix string) (string, error) {
 	beside := dir + "." + asideMark
 	if exists(beside + suffix) {
@@ -42,8 +42,8 @@ func rename(dir, to string) error {
 	return os.Rename(dir, to)
 }
 
-// contents lists what a store has in its directory, in the order in which it is moved. Other files, such as lost+found, stay. If a crash
-// interrupts the move, Open must take what is left for damaged or for new, never for intact data. So the state file goes first, then the
+// contents lists the store's files in the order in which they are moved. Other files, such as lost+found, stay. If a crash interrupts the
+// move, Open must treat the remaining files as a damaged or a new directory, never as intact data. So the state file moves first, then the
 // files that a new directory must not have, and the file VERSION last.
 var contents = []string{
 	nameState, nameNotes, nameProofs, nameLog, nameUnsynced, nameUnused, nameFetch, nameInstall, HistoryDir, IdentityFile, nameVersion,
@@ -57,7 +57,7 @@ func moveContents(dir, aside string) error {
 	return moveAll(contents, dir, aside)
 }
 
-// moveAll moves those of the names that exist from one directory to another.
+// moveAll moves the named files from one directory to another. It skips files that do not exist.
 func moveAll(names []string, from, to string) error {
 	for _, name := range names {
 		err := os.Rename(filepath.Join(from, name), filepath.Join(to, name))
@@ -68,8 +68,8 @@ func moveAll(names []string, from, to string) error {
 	return nil
 }
 
-// pruneAside removes the oldest set-aside directories beyond maxAside. The last one with which the node took part in its cluster always
-// stays, since it may be all that is left of the cluster's data.
+// pruneAside removes all but the newest maxAside directories whose paths begin with path. It never removes the last one that the node used
+// as a cluster member, since that may be the only remaining copy of the cluster's data.
 func pruneAside(path string) error {
 	all, err := withPrefix(path)
 	if err != nil {
@@ -84,7 +84,7 @@ func pruneAside(path string) error {
 	return err
 }
 
-// lastUsed returns the last of the set-aside directories with which the node took part in its cluster, or "".
+// lastUsed returns the last of the set-aside directories that has data and in which the node created events, or "".
 func lastUsed(all []string) string {
 	for _, aside := range slices.Backward(all) {
 		if !exists(filepath.Join(aside, nameUnused)) && (exists(filepath.Join(aside, nameState)) || exists(filepath.Join(aside, nameLog))) {
@@ -101,7 +101,7 @@ func listAside(dir string) []string {
 	return append(beside, within...)
 }
 
-// withPrefix returns the existing paths that differ from path only by a suffix of the last name, sorted.
+// withPrefix returns the sorted paths of the entries in path's parent directory whose names begin with the last element of path.
 func withPrefix(path string) (all []string, err error) {
 	parent, prefix := filepath.Split(path)
 	entries, err := os.ReadDir(parent)

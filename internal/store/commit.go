@@ -9,10 +9,10 @@ import (
 	"go.uber.org/zap"
 )
 
-// Checkpoint is a state, given as the difference from the last checkpoint.
+// Checkpoint is the replicated state to be stored, given as the difference from the last checkpoint.
 type Checkpoint struct {
 	Segment uint64 // segment from which the log continues; returned by Rotate
-	Base    []byte // snapshot from which the log is replayed; not nil
+	Base    []byte // snapshot of consensus from which the log is replayed; not nil
 	Meta    []byte // the caller's description of the checkpoint
 	// Changes has the records that differ from the last checkpoint; a nil value deletes. No key is empty. Commit replaces the values
 	// by copies, so nobody else may use the map meanwhile.
@@ -21,17 +21,17 @@ type Checkpoint struct {
 	Full bool
 	// Proof lets peers verify the checkpoint. It may be nil.
 	Proof []byte
-	// Begins means that the log before Segment is obsolete: all of it is removed, even what Config.KeepBytes or an open Tail would keep for
-	// peers.
+	// Begins means that a new log begins at Segment. All older segments are removed, even those that would otherwise be kept for peers (see
+	// Config.KeepBytes and Tail).
 	Begins bool
-	// Untrimmed makes Commit keep the old segments; call Trim before the next Commit. If Begins is set too, the next Open also removes
-	// them.
+	// Untrimmed makes Commit keep the old segments; the caller must call Trim before the next Commit. If Begins is set too and the process
+	// ends before that Trim, the next Open removes them.
 	Untrimmed bool
 }
 
-// Commit stores a checkpoint, syncs it and the log before its segment, and then removes old segments. Commit may run concurrently with
-// every method but another Commit. After an error the last checkpoint is usually the previous one, but may be this one; the next call must
-// contain the changes of the failed call too.
+// Commit writes and syncs a checkpoint, syncs the log before c.Segment, and then removes old segments. Commit may run concurrently with
+// every method but another Commit. After an error the checkpoint on disk is usually the previous one, but may be the new one; the next call
+// must include the changes of the failed call.
 func (s *Store) Commit(c Checkpoint) error {
 	if s.installed.Load() {
 		return ErrInstalled

@@ -12,11 +12,11 @@ import (
 const (
 	nameLock    = "LOCK"         // locked by the process that uses the directory
 	nameState   = "state.db"     // the records of the last checkpoint
-	nameLog     = "log"          // segments, and the bases of checkpoints that may still be needed
+	nameLog     = "log"          // the log's segments, and the consensus snapshots (bases) of recent checkpoints
 	nameFetch   = "fetch"        // a checkpoint being fetched: its state.db and, once that is complete, its log
-	nameInstall = "INSTALL"      // marks that fetch is complete and must replace state.db and log
+	nameInstall = "INSTALL"      // marks that the directory fetch is complete and must replace state.db and log
 	nameUnused  = "UNUSED"       // exists until the node first appends an event that it created
-	nameNotes   = "EPOCH"        // the data of SetNotes, which checkpoints do not replace
+	nameNotes   = "EPOCH"        // the data given to SetNotes; it stays when a checkpoint is committed or installed
 	nameProofs  = "CERTIFICATES" // data with which peers verify the last checkpoints
 
 	nameRestoring = "restoring" // new contents that are being built to replace the present ones (see Replace)
@@ -27,7 +27,7 @@ const (
 // IdentityFile is the file in a data directory that names its node and cluster. Package identity writes it.
 const IdentityFile = "identity.toml"
 
-// HistoryDir is the directory of package history in a data directory. It is set aside and replaced with the state.
+// HistoryDir is the subdirectory in which package history keeps its files. It is set aside or replaced together with the state.
 const HistoryDir = "history"
 
 // Free returns the free bytes of the data directory's file system, or -1 if that is unknown.
@@ -53,13 +53,13 @@ func lockDir(dir string) (lock *os.File, err error) {
 
 const whatIsDirectory = "it is a directory"
 
-// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. That error makes the node set the data
-// aside and start empty. So checkKinds skips files that SetAside does not move, and files that a node must not lose that way. The code that
-// reads those files checks them.
+// checkKinds returns a *CorruptError if there is a directory instead of a file, or the reverse. That error makes the node move its data
+// away (SetAside) and start empty. So checkKinds skips files that SetAside does not move, and files without which a node must not start,
+// such as the notes (see SetNotes). Those files are checked when they are read.
 func checkKinds(dir string) error {
 	for _, name := range []string{nameLog, nameFetch} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && !info.IsDir() {
-			return &CorruptError{Path: filepath.Join(dir, name), What: "it is no directory"}
+			return &CorruptError{Path: filepath.Join(dir, name), What: "it is not a directory"}
 		}
 	}
 	files := []string{nameState, nameProofs, nameUnsynced, nameUnused, nameInstall}
@@ -92,7 +92,7 @@ func syncDirs(dirs ...string) error {
 	return nil
 }
 
-// ReadNotes returns what SetNotes last wrote into a data directory, or nil. A store may have the directory open.
+// ReadNotes returns the bytes that SetNotes last wrote into a data directory, or nil. It works even while a store has the directory open.
 func ReadNotes(dir string) ([]byte, error) {
 	path := filepath.Join(dir, nameNotes)
 	notes, err := readSummed(OS(), path)
@@ -106,9 +106,9 @@ func ReadNotes(dir string) ([]byte, error) {
 	return notes, nil
 }
 
-// SetNotes replaces and syncs the notes: the caller's opaque bytes, which stay when a checkpoint is committed or installed. After it, the
-// next Open no longer reports that the directory is a copy (Recovered.Copied), so the notes must record that. It is called by one goroutine
-// at a time.
+// SetNotes replaces and syncs the notes: the caller's opaque bytes, which stay when a checkpoint is committed or installed. If Open found
+// the directory to be a copy (Recovered.Copied), later calls of Open no longer report this, so the caller must record it in the notes.
+// SetNotes must not be called concurrently.
 func (s *Store) SetNotes(notes []byte) error {
 	err := writeSummed(OS(), filepath.Join(s.cfg.Dir, nameNotes), notes)
 	if err == nil && s.recovered.Copied {

@@ -12,16 +12,16 @@ import (
 	"github.com/foxmq/foxmq/internal/store/vfs"
 )
 
-// FS is the file layer of the log, which lets tests inject faults.
+// FS is the file system that the log uses. It is an interface so that tests can inject faults.
 type FS = vfs.FS
 
-// File is a file of the file layer.
+// File is an open file of an FS.
 type File = vfs.File
 
 // OS returns the machine's file system.
 func OS() FS { return vfs.OS() }
 
-// tempSuffix marks a file that is being written. Opening the log removes those that a crash left.
+// tempSuffix marks a file that is being written. Such files that remain after a crash are removed when the log is opened.
 const tempSuffix = ".tmp"
 
 // writeFile atomically writes and syncs a file made of the parts.
@@ -110,7 +110,7 @@ func readFile(files FS, path string) ([]byte, error) {
 	return all, nil
 }
 
-// annotate prefixes an error, if there is one, with what was being done. It is meant to be deferred.
+// annotate prefixes *err, unless it is nil, with a description of the failed action. It is meant to be deferred.
 func annotate(err *error, doing string) {
 	if *err != nil {
 		*err = fmt.Errorf("%s: %w", doing, *err)

@@ -26,11 +26,11 @@ type Import struct {
 	records  uint64   // number of committed records
 	batch    []change // not committed yet
 	size     int      // bytes of batch
-	done     func()   // lets Store.Purge, which erases old data, change the files again
+	done     func()   // releases the lock that keeps Store.Purge from erasing files
 }
 
 // NewImport starts to collect a checkpoint, or resumes an earlier attempt with the same identity (bytes by which the caller names the
-// checkpoint). Parts of other checkpoints are removed. There can be one Import at a time. The caller must close it.
+// checkpoint). Partly fetched data of other checkpoints is removed. There can be one Import at a time. The caller must close it.
 func (s *Store) NewImport(identity []byte) (*Import, error) {
 	if s.installed.Load() {
 		return nil, ErrInstalled
@@ -49,7 +49,7 @@ func (s *Store) NewImport(identity []byte) (*Import, error) {
 // errOther means that the existing data belongs to another checkpoint.
 var errOther = errors.New("another checkpoint")
 
-// resume opens existing data. It reads all of it, so that damage by a power loss is found now.
+// resume opens the data of an earlier attempt. It reads every record, so that damage from a power loss is found now.
 func (i *Import) resume() error {
 	if err := os.MkdirAll(i.dir, 0o700); err != nil {
 		return err
@@ -90,14 +90,14 @@ func (i *Import) restart() error {
 	return i.commit(header{Meta: i.identity})
 }
 
-// Progress returns the key of the last record added, or nil, and the number of records. The next record is the one that
-// View.Records returns after that key.
+// Progress returns the key of the last record added, or nil, and the number of records. To continue, the peer passes that key to
+// View.Records.
 func (i *Import) Progress() (last []byte, records uint64) {
 	return bytes.Clone(i.lastKey), i.records + uint64(len(i.batch))
 }
 
-// Add adds a record, which is not retained. Records must come in the order of View.Records, each once. They are
-// committed every few MiB; after an error Add may be called again with the same record.
+// Add adds a record. It copies key and value. Records must come in the order of View.Records, each once. They are committed every few MiB;
+// after an error Add may be called again with the same record.
 func (i *Import) Add(key, value []byte) error {
 	stored := bytes.Clone(storedKey(key))
 	if len(key) == 0 || i.lastKey != nil && bytes.Compare(stored, storedKey(i.lastKey)) <= 0 {
@@ -208,7 +208,7 @@ func (i *Import) closeState() error {
 	return i.state.close()
 }
 
-// writeMarker marks the fetched checkpoint as complete. From then on every Open continues the install.
+// writeMarker marks the fetched checkpoint as complete. From then on, Open finishes installing it.
 func writeMarker(dir string) error {
 	return files.Write(files.File{Path: filepath.Join(dir, nameInstall), Data: []byte(firstVersion), Mode: 0o600})
 }

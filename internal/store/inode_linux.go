@@ -17,8 +17,8 @@ var stableInodes = []uint32{
 
 const zfsMagic = 0x2fc12fc1
 
-// inodeID identifies the file by inode and creation time, since inodes are reused. It is "" if the system does not
-// report them.
+// inodeID identifies the file by its inode number and, since those numbers are reused, by its creation time. It returns "" if the system
+// does not report stable values.
 func inodeID(f *os.File) string {
 	var fs unix.Statfs_t
 	if unix.Fstatfs(int(f.Fd()), &fs) != nil || !slices.Contains(stableInodes, uint32(fs.Type)) {

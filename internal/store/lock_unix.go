@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// largestMap is the address space that a state file reserves if the process has no limit.
+// largestMap is the size of the state file's memory map if the process's address space is not limited.
 const largestMap = 1 << (29 + 7*(^uint(0)>>63)) // 512 MiB, or 64 GiB on 64-bit systems
 
 // lockFile locks an open file until it is closed or the process ends.

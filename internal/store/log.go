@@ -28,20 +28,20 @@ type LogConfig struct {
 	KeepBytes     int64         // total size of the old segments that are kept for peers that lag
 	FlushInterval time.Duration // interval between syncs; 0: 100 ms
 	Replicated    bool          // peers have the data too, so OpenLog may cut a log that is damaged in its middle
-	SegmentBytes  int64         // size at which a segment ends; 0: 64 MiB
-	Boot          string        // identifies the machine's boot; "": unknown
-	// Unsure means that the machine has lost power while the end of the log was not synced. Once the log is older than a second,
-	// OpenLog can also detect that from the file SYNCED.
+	SegmentBytes  int64         // size at which a new segment is started; 0: 64 MiB
+	Boot          string        // ID that changes whenever the computer restarts; "": unknown
+	// Unsure means that the computer has restarted while the end of the log was not synced, as after a power loss. OpenLog can also detect a
+	// restart from the file SYNCED, but that file is first written about a second after the first append.
 	Unsure bool
-	// Ours reports whether the first record of a segment belongs to this log's cluster. OpenLog cuts the log before a segment that
-	// does not. If Ours is nil, every segment belongs.
+	// Ours reports whether the first record of a segment belongs to this log's cluster. OpenLog removes the first segment for which it
+	// returns false, and all later ones. If Ours is nil, every segment belongs.
 	Ours func(record []byte) bool
 }
 
 // segment is one file of the log.
 type segment struct {
 	number uint64
-	file   File  // nil once the segment is complete and synced; set to nil with Log.syncing and mu held
+	file   File  // nil once the segment is complete and synced; clearing it requires both Log.syncing and Log.mu
 	size   int64 // bytes of valid data; written by the appender with Log.mu held
 	synced int64 // part of size that is synced; guarded by Log.mu
 	named  bool  // the file's directory entry is synced; guarded by Log.mu
@@ -55,29 +55,29 @@ type segment struct {
 // # Concurrency
 //
 // One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls SyncThrough, WriteBase, WriteFirstBase, ReadBase
-// and Trim; the method run has its own goroutine. Call Replay and Old before all of these. Stats and the methods of a Tail may be called
-// from anywhere.
+// and Trim. The method run, which syncs in the background, has its own goroutine. Call Replay and Old before all of these. Stats and the
+// methods of a Tail may be called from any goroutine.
 type Log struct {
 	cfg LogConfig
 
 	// Used by the appender:
 	buf        []byte
-	active     *segment // segment of the next batch; nil: a new one
+	active     *segment // segment to which the next batch is written; nil: a new one must be created
 	next       uint64   // number of the next segment
 	prior      int64    // valid bytes of the segment before active, or before the next one if active is nil
-	checkpoint uint64   // segment that the checkpoint named when the log was opened; 0: none
+	checkpoint uint64   // first segment after the checkpoint that was current when the log was opened; 0: none
 	dirtyEnd   bool     // a failed write left data that could not be truncated
 
 	dropOld bool // the next Trim removes all segments before the checkpoint; used by the checkpointer
 
 	written pace.Signal // raised when there is unsynced data
-	syncing sync.Mutex  // held while files are synced, closed or removed, except by the appender
+	syncing sync.Mutex  // held while files are synced, closed or removed; the appender does not take it
 
 	mu        sync.Mutex
 	segments  []*segment         // oldest first; guarded by mu
 	stats     LogStats           // guarded by mu; the method Stats computes the remaining fields
 	tails     map[*Tail]struct{} // readers for which old segments are kept; guarded by mu
-	tailBytes int64              // most bytes of log that a Tail may keep; guarded by mu
+	tailBytes int64              // limit on the bytes of log that are kept for one Tail; guarded by mu
 	trimmed   uint64             // segment number given to the last Trim; guarded by mu
 }
 
@@ -105,9 +105,9 @@ func Records(list ...[]byte) []Record {
 	return records
 }
 
-// Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error none of the batch is in the log,
-// and Append may be called again, with the same batch or another. With Sync, the batch is synced when Append returns. The records are
-// not retained.
+// Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error none of the batch is in the log, and
+// Append may be called again, with the same batch or another. If LogConfig.Sync is set, the batch is synced when Append returns. Append
+// keeps no reference to the records.
 func (l *Log) Append(records []Record) error {
 	if len(records) == 0 {
 		return nil
@@ -188,7 +188,7 @@ func (l *Log) beginSegment() error {
 	return nil
 }
 
-// seal ends the active segment. The next segment's header records how much of it is valid. An empty segment's number is reused.
+// seal ends the active segment. Its valid size will be stored in the next segment's header. If it is empty, its number is used again.
 func (l *Log) seal() {
 	s := l.active
 	l.active, l.dirtyEnd = nil, false
@@ -221,7 +221,7 @@ func (l *Log) encodeBatch(records []Record) error {
 		start := len(l.buf)
 		l.buf = appendRecord(l.buf, s.number, s.size+int64(start), r)
 		if n := len(l.buf) - start - frameSize; n == 0 || n > maxRecord {
-			return fmt.Errorf("a record of %d bytes", n)
+			return fmt.Errorf("a record of %d bytes is empty or too large", n)
 		}
 	}
 	return nil

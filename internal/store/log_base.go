@@ -11,11 +11,11 @@ import (
 const (
 	baseMagic      = "FoxMQbas"
 	baseVersion    = 1
-	baseOfFirst    = 2  // same format, but the log before the base's segment is obsolete
+	baseOfFirst    = 2  // same format as baseVersion; also marks the log before the base's segment as obsolete
 	baseHeaderSize = 32 // magic, u32 version, u64 segment, u64 length, u32 checksum of these and the data
 )
 
-// WriteBase writes and syncs the base of a segment: the encoded snapshot of a checkpoint.
+// WriteBase writes and syncs the base of a segment: the consensus snapshot of the checkpoint whose log begins with that segment.
 func (l *Log) WriteBase(segment uint64, base []byte) error {
 	version := uint32(baseVersion)
 	if l.dropOld {
@@ -66,7 +66,7 @@ func readBase(files FS, path string, segment uint64) (base []byte, first bool, e
 			path, ErrVersion, version, baseVersion, baseOfFirst)
 	}
 	if string(all[:baseHeaderSize]) != string(baseHeader(version, segment, base)) {
-		return nil, false, &CorruptError{Path: path, What: "it is that of another segment, or of another length"}
+		return nil, false, &CorruptError{Path: path, What: "its header has the wrong segment number or length"}
 	}
 	return base, version == baseOfFirst, nil
 }

@@ -21,10 +21,10 @@ type removed struct {
 	Foreign  uint64   // first segment of another cluster, removed with those after it; 0: none
 }
 
-// openLog opens or creates the log, and checks all of it. The argument from is the first segment after the checkpoint, 0 or 1 if there is
-// no checkpoint. Damaged segments before it are removed, since they only serve peers that lag. An unfinished record at the end is cut. If
-// valid records follow a damaged part, the error is a *CorruptError, and setAside can cut the log there. Everything that remains is synced,
-// since it may be sent to peers.
+// openLog opens or creates the log, and checks all of it. The argument from is the first segment after the checkpoint, or 0 or 1 if there
+// is no checkpoint. Damaged segments before it are removed, since they are only kept for lagging peers. An unfinished record at the end is
+// cut off. If valid records follow a damaged part, the error is a *CorruptError; the caller can then cut the log there with setAside.
+// Everything that remains is synced, since it may be sent to peers.
 func openLog(cfg LogConfig, from uint64) (_ *Log, t removed, err error) {
 	defer annotate(&err, "open the log")
 	cfg.FlushInterval = cmp.Or(cfg.FlushInterval, defaultFlush)
@@ -102,7 +102,7 @@ func (cfg LogConfig) inspect(from uint64) (old, live []inspected, err error) {
 	return old, all, nil
 }
 
-// corrupt returns a *CorruptError if whole records follow the first flaw.
+// corrupt returns a *CorruptError if intact records follow the damage in the segment bad[0].
 func (cfg LogConfig) corrupt(bad []inspected) error {
 	lost, err := recordsFollow(cfg.FS, cfg.Dir, bad)
 	if err != nil || !lost {
@@ -113,8 +113,8 @@ func (cfg LogConfig) corrupt(bad []inspected) error {
 	}
 }
 
-// cut removes everything from the first flaw on, and returns the number of bytes removed. It goes backwards, so that after a crash
-// the same flaw is found again.
+// cut removes everything from the damage in the segment bad[0] on, and returns the number of bytes removed. It removes the newest segment
+// first, so that the same damage is found again if a crash interrupts it.
 func (cfg LogConfig) cut(bad []inspected) (int64, error) {
 	bytes := int64(0)
 	for i := len(bad) - 1; i > 0; i-- {
@@ -167,8 +167,8 @@ func (cfg LogConfig) cutAside(bad []inspected) (bytes int64, err error) {
 	return cfg.cut(bad)
 }
 
-// dropForeign cuts the log before the first segment of another cluster, and returns the rest. Checking the first record of each segment is
-// enough, since a node starts a new segment whenever it opens the log.
+// dropForeign removes the first segment that belongs to another cluster and all later ones, and returns the segments before it. Checking
+// the first record of each segment is enough, since a node starts a new segment whenever it opens the log.
 func (cfg LogConfig) dropForeign(live []inspected) (ours []inspected, first uint64, err error) {
 	if cfg.Ours == nil {
 		return live, 0, nil
@@ -218,7 +218,7 @@ func (cfg LogConfig) syncFile(number uint64) error {
 
 func (cfg LogConfig) path(segment uint64) string { return filepath.Join(cfg.Dir, segmentName(segment)) }
 
-// newLog returns a log that continues after those segments.
+// newLog returns a log that consists of the segments in found and appends after them.
 func newLog(cfg LogConfig, found []inspected, from uint64) *Log {
 	l := &Log{cfg: cfg, next: from, written: pace.NewSignal(), tails: map[*Tail]struct{}{}}
 	for i := range found {

@@ -13,17 +13,17 @@ type FoundLog struct {
 	CutBytes int64    // size of an unfinished record at the end, left by a crash
 	Dropped  []uint64 // segments from before the checkpoint that were removed because of damage
 	Foreign  uint64   // first segment refused by LogConfig.Ours, removed with those after it; 0: none
-	Corrupt  error    // damage at which the log was cut; the rest was copied aside
-	Aside    int64    // number of bytes copied aside
+	Corrupt  error    // damage at which the log was cut; the removed part was copied to the subdirectory "corrupt"
+	Aside    int64    // number of bytes that were cut off because of that damage
 
 	PowerCut bool      // a power loss explains the damage: the data was not synced
 	Short    bool      // the log ends before the position that was recorded as synced (file SYNCED)
 	Synced   time.Time // when that position was last recorded; zero: unknown
 }
 
-// OpenLog opens or creates the log. Checkpoint is the segment that the last checkpoint names, 0 if there is none. If its base is
-// damaged, the error is a *CorruptError, and the log is left as it is. A log that is damaged in its middle is a *CorruptError too,
-// unless peers have the data or a power loss explains the damage. Everything that remains is synced.
+// OpenLog opens or creates the log. The argument checkpoint is the first segment after the last checkpoint, or 0 if there is none. If the
+// checkpoint's base is damaged, the error is a *CorruptError, and the log is left as it is. Damage in the middle of the log is a
+// *CorruptError too, unless peers have the data or a power loss explains it; then the log is cut there. The remaining log is synced.
 func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 	var found FoundLog
 	var err error
@@ -56,7 +56,7 @@ func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 	found.CutBytes, found.Dropped, found.Foreign = tail.CutBytes, tail.Dropped, tail.Foreign
 	if end := log.synced(); synced.segment >= checkpoint && synced.after(end.segment, end.offset) {
 		found.Short = found.Corrupt == nil && found.Foreign == 0
-		_ = cfg.removeSynced() // it does not describe the new log
+		_ = cfg.removeSynced() // the position in the file SYNCED lies past the end of the remaining log
 	}
 	return log, found, nil
 }

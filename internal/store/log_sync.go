@@ -20,7 +20,7 @@ type LogStats struct {
 	LastSync     time.Duration // duration of the last sync
 	Errors       uint64        // failed appends and syncs since the log was opened
 	FailingSince time.Time     // when Append began to fail; zero: the last Append succeeded
-	Unsafe       bool          // a sync failed, so that data may be missing on disk until Trim drops it
+	Unsafe       bool          // a sync failed, so data may be missing on disk; cleared once a checkpoint covers that segment
 }
 
 // Stats describes the log.
@@ -90,7 +90,7 @@ func (l *Log) run(ctx context.Context) error {
 // flush syncs all data.
 func (l *Log) flush() error { return l.SyncThrough(math.MaxUint64) }
 
-// SyncThrough syncs all segments before that one. It may run during Append.
+// SyncThrough syncs all segments with a number below the given one. It may run during Append.
 func (l *Log) SyncThrough(segment uint64) error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
@@ -114,8 +114,8 @@ type syncJob struct {
 	segment
 }
 
-// unsynced returns the segments before the given one that have unsynced data or a file to close, and those whose directory entries
-// are not synced.
+// unsynced examines the segments before the given one. It returns as open the segments that have unsynced data or a file to close, and as
+// unnamed the segments whose directory entries are not synced.
 func (l *Log) unsynced(before uint64) (open []syncJob, unnamed []*segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

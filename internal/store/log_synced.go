@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// nameSynced is the file that records how far the log has been synced. With it OpenLog can tell a power loss from damage: the disk writes
-// in any order, so a power loss can leave holes in unsynced data. The file also reveals that the end of the log is missing, which no
-// checksum can show.
+// nameSynced is the file that records how far the log has been synced. The disk writes in any order, so a power loss can leave holes in
+// unsynced data; with this file OpenLog can distinguish such holes from other damage. The file also reveals that the end of the log is
+// missing, which no checksum can show.
 const nameSynced = "SYNCED"
 
 // recordEvery is how often SYNCED is written while a log grows, at the cost of two syncs each time. If peers have the log's data too, the
@@ -20,11 +20,11 @@ type syncedEnd struct {
 	segment uint64
 	offset  int64
 	at      time.Time
-	boot    string // ID of the machine's boot; "": unknown
+	boot    string // ID that changes whenever the computer restarts; "": unknown
 }
 
-// powerLossExplains reports whether a later power loss can have caused the damage. If unsure is true, the machine is known to have
-// lost power while the log was not synced.
+// powerLossExplains reports whether a power loss after m was recorded can have caused the damage. If unsure is true, the computer is known
+// to have restarted while the log was not synced.
 func (m syncedEnd) powerLossExplains(damage *CorruptError, boot string, unsure bool) bool {
 	rebooted := !m.at.IsZero() && (boot == "" || m.boot != boot)
 	return (unsure || rebooted) && !m.after(damage.Segment, damage.Offset)
@@ -72,7 +72,7 @@ func readSynced(files FS, dir string) (m syncedEnd) {
 	}
 }
 
-// removeSynced removes SYNCED. That must happen before synced data is cut.
+// removeSynced removes the file SYNCED. Call it before cutting synced data off the log, since the file would then be wrong.
 func (cfg LogConfig) removeSynced() error {
 	return removeIfThere(cfg.FS, filepath.Join(cfg.Dir, nameSynced))
 }

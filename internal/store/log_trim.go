@@ -30,7 +30,7 @@ func (l *Log) Trim(segment uint64) error {
 }
 
 // removable returns the segments before the given one that need not be kept, oldest first. For the old segments that stay, it also clears
-// the mark of a failed sync (segment.failed).
+// the flag segment.failed, since a failed sync no longer matters once a checkpoint covers the segment.
 func (l *Log) removable(before uint64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// unusedPath returns the path of the file that marks a new directory as unused until the node appends its first own event (an urgent
-// record). A directory without that file, such as one of an earlier release, counts as used.
+// The file UNUSED marks a new directory until the node appends the first event that it created itself (an urgent record). A directory
+// without that file, such as one written by an earlier release, counts as used.
 
 func (s *Store) unusedPath() string { return filepath.Join(s.cfg.Dir, nameUnused) }
 
@@ -37,8 +37,8 @@ func (s *Store) markUsed() error {
 	return nil
 }
 
-// nameUnsynced is a file that exists while the log may have unsynced urgent records. It holds the ID of the boot during which they
-// were appended: after another boot they may be lost.
+// nameUnsynced is a file that exists while the log may have unsynced urgent records. It holds the computer's boot ID from the time when
+// they were appended. If the boot ID has changed since, the computer has restarted, and the records may be lost.
 const nameUnsynced = "UNSYNCED"
 
 // unsure reports whether a power loss may have destroyed urgent records that were waiting for the background sync (durability Flush).
@@ -70,7 +70,7 @@ func (s *Store) markUnsynced() (err error) {
 	return err
 }
 
-// unmarkUnsynced removes the file UNSYNCED after the log has been synced and closed. A file from an earlier run stays.
+// unmarkUnsynced removes the file UNSYNCED after the log has been synced and closed. It leaves the file if an earlier run wrote it.
 func (s *Store) unmarkUnsynced() error {
 	if !s.marked {
 		return nil
@@ -85,9 +85,9 @@ func (s *Store) removeUnsynced() error {
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }
 
-// nameInode is a file that contains its own inode number and creation time. In a copy of the directory the content does not match, so a
-// node restored from a backup knows that it may have appended records after the backup. The file is rewritten after every start, so that a
-// backup copied over the original files does not match either.
+// nameInode is a file that contains its own inode number and creation time. In a copy of the directory they do not match the file. So a
+// node can tell that it was restored from a backup, and lacks any records that it appended later. The file is recreated after every start,
+// so that a backup that is copied over the original files does not match either.
 const nameInode = "PLACE"
 
 func (s *Store) inodePath() string { return filepath.Join(s.cfg.Dir, nameInode) }

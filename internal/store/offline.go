@@ -55,11 +55,11 @@ func whyNoData(dir string) string {
 	if len(within) == 0 {
 		return "it holds other files"
 	}
-	return "those in it are " + strings.Join(within, ", ")
+	return "it contains these data directories: " + strings.Join(within, ", ")
 }
 
-// Repair cuts the log of a data directory at the damage, so that it can be opened. The rest is copied aside within the
-// directory. It returns the damage, or nil, and how many bytes were cut. No process may have the directory open.
+// Repair cuts the log of a data directory at the first damage, so that it can be opened. The removed part is copied to log/corrupt. Repair
+// returns the damage, or nil, and how many bytes were cut. No process may have the directory open.
 func Repair(dir string) (damage *CorruptError, bytes int64, err error) {
 	defer annotate(&err, "repair "+dir)
 	unlock, err := lockData(dir)

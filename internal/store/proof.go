@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// proofs is the content of the file CERTIFICATES: the proofs of all checkpoints that may be on disk after a crash. They are not in
-// state.db, whose format must stay readable for the first release. It is safe for concurrent use.
+// proofs is the content of the file CERTIFICATES. It has a proof for each checkpoint that could be the current one after a crash. Proofs
+// are not stored in state.db, because FoxMQ's first release must still be able to read that file. It is safe for concurrent use.
 type proofs struct {
 	path string
 	mu   sync.Mutex
@@ -78,7 +78,7 @@ func encodeProofs(all []proof) (b []byte) {
 	return b
 }
 
-// decodeProofs decodes what encodeProofs wrote, up to the first error.
+// decodeProofs decodes the output of encodeProofs. It stops at the first incomplete entry.
 func decodeProofs(b []byte) (all []proof) {
 	const head = sha256.Size + 4
 	for len(b) >= head {

@@ -13,8 +13,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// namePurged is the file that stores the number (mark) by which the caller identified the last complete Purge. It is in the log's
-// directory, so that it is removed when the data is replaced.
+// namePurged is the file that stores the mark (a number that the caller chooses) of the last complete Purge. It is in the log's directory,
+// so that it is removed when the data is replaced.
 const namePurged = "PURGED"
 
 // ErrBusy means that a Purge has to wait until a checkpoint is no longer being read (View), fetched (Import) or verified (Scrub).
@@ -37,15 +37,14 @@ func (s *Store) Purged() uint64 {
 
 func (s *Store) purgedPath() string { return filepath.Join(s.cfg.Dir, nameLog, namePurged) }
 
-// Purge removes the data from before the last checkpoint: older segments and bases, even if a peer still reads them through a Tail, deleted
-// records in the free pages of the state file, and a partly fetched checkpoint that was abandoned. Then it stores mark, a number other than
-// 0 by which the caller identifies this purge. It must not run during a Commit, nor after one that failed. After an error it may be called
-// again.
+// Purge erases the data from before the last checkpoint: older segments and bases, even if a peer still reads them through a Tail; deleted
+// records in the free pages of the state file; and any abandoned, partly fetched checkpoint. Then it stores mark, a nonzero number by which
+// the caller identifies this purge. It must not run during a Commit, nor after a failed one. After an error it may be called again.
 func (s *Store) Purge(ctx context.Context, mark uint64) error {
 	if s.installed.Load() {
 		return ErrInstalled
 	}
-	if s.logPurged != mark { // a retry must not drop the Tails that peers have opened since
+	if s.logPurged != mark { // remove the log only once, so that a retry does not close the readers (Tails) that peers opened since
 		if err := s.log.purge(s.segment.Load()); err != nil {
 			return err
 		}
@@ -66,7 +65,7 @@ func (l *Log) purge(segment uint64) error {
 	return errors.Join(l.Trim(segment), l.cfg.FS.SyncDir(l.cfg.Dir))
 }
 
-// dropImport removes what an Import has left. Success also means that nobody reads an older checkpoint than the last.
+// dropImport removes a partly fetched checkpoint. It fails if any checkpoint is in use, so after success nobody reads an old one.
 func (s *Store) dropImport() error {
 	if !s.inUse.TryLock() {
 		return ErrBusy
@@ -78,8 +77,8 @@ func (s *Store) dropImport() error {
 	return errors.Join(os.RemoveAll(filepath.Join(s.cfg.Dir, nameFetch)), syncDirs(s.cfg.Dir))
 }
 
-// zeroFreePages overwrites the pages that the last transaction does not use. bbolt leaves their content until it needs them again. No older
-// transaction may be open, and no transaction may write meanwhile.
+// zeroFreePages overwrites the pages that the last transaction does not use, since bbolt leaves old data in free pages until it reuses
+// them. No older transaction may be open, and no transaction may write meanwhile.
 func (s *state) zeroFreePages(ctx context.Context) error {
 	tx, _, err := s.begin()
 	if err != nil {
@@ -104,7 +103,7 @@ func (s *state) zeroFreePages(ctx context.Context) error {
 	return s.file.Sync()
 }
 
-// isFree reports whether a page is in the free list or beyond the last page in use. A failed transaction may have written there.
+// isFree reports whether a page is in the free list or after the last page in use, where a failed transaction may have left data.
 func (s *state) isFree(tx *bbolt.Tx, id int) (free bool, err error) {
 	err = s.guard("read", func() error {
 		info, err := tx.Page(id)

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Replacement replaces everything that a store has in a data directory. The new contents are built in a subdirectory, which is on the
-// same file system even if the data directory is a mount point. Meanwhile no store can open the directory.
+// Replacement replaces all of a store's files in a data directory. The new contents are built in a subdirectory, which is on the same file
+// system even if the data directory is a mount point. Meanwhile no store can open the directory.
 type Replacement struct {
 	dir     string
 	lock    *os.File
@@ -41,8 +41,8 @@ func Replace(dir string) (*Replacement, error) {
 // Finish.
 func (r *Replacement) Dir() string { return filepath.Join(r.dir, nameRestoring) }
 
-// Finish puts the new contents in place and sets the old ones aside within the directory. It returns their path, or ""
-// if there were none. After a crash the directory is unchanged, or Open refuses it until the next Replace.
+// Finish puts the new contents in place, and moves the old ones to a subdirectory. It returns that subdirectory's path, or "" if there were
+// no old contents. After a crash, either the directory is unchanged, or Open refuses it until Replace is called again.
 func (r *Replacement) Finish() (aside string, err error) {
 	restored := filepath.Join(r.dir, nameRestored)
 	if err = syncDirs(r.Dir()); err == nil {
@@ -57,8 +57,8 @@ func (r *Replacement) Finish() (aside string, err error) {
 	return aside, nil
 }
 
-// exchange moves the old contents out and the new ones in. Each step may have been done before a crash. The new file VERSION is moved in
-// first, so a repeated call can tell: until VERSION has moved, everything in the data directory is old.
+// exchange moves the old contents out and the new ones in. It may be repeated after a crash at any step. VERSION is the first new file to
+// move in, so a repeated call knows that all files in the data directory are old as long as the new VERSION has not moved.
 func (r *Replacement) exchange() (aside string, err error) {
 	restored, replaced := filepath.Join(r.dir, nameRestored), filepath.Join(r.dir, nameReplaced)
 	if err := r.move(nil, r.dir, restored, "whole"); err != nil {
@@ -96,9 +96,9 @@ func (r *Replacement) move(names []string, from, to, step string) error {
 	return err
 }
 
-// keep renames the directory with the old contents to a set-aside name, or removes it if it is empty.
+// keep renames the directory with the old contents to "aside-" and the current time, or removes it if it is empty.
 func (r *Replacement) keep(replaced string) (aside string, err error) {
-	if !exists(replaced) || os.Remove(replaced) == nil { // it is empty
+	if !exists(replaced) || os.Remove(replaced) == nil { // Remove succeeds only if the directory is empty
 		return "", nil
 	}
 	within := filepath.Join(r.dir, asideMark)
@@ -115,7 +115,7 @@ func (r *Replacement) Close() error { return errors.Join(os.RemoveAll(r.Dir()), 
 // checkReplaced refuses a directory whose contents are being replaced.
 func checkReplaced(dir string) error {
 	if exists(filepath.Join(dir, nameRestored)) {
-		return fmt.Errorf("%s was being restored when that was interrupted; run foxmq restore again", dir)
+		return fmt.Errorf("the restore of %s was interrupted; run foxmq restore again", dir)
 	}
 	return nil
 }

@@ -13,8 +13,8 @@ type Sample struct {
 	Base   []byte // base of the last checkpoint, set only if Record is nil; nil: none
 }
 
-// ReadSample returns the first record after the last checkpoint, or else that checkpoint's base, and changes nothing. A missing directory
-// gives an empty Sample; an unsupported format is an error. A store may have the directory open.
+// ReadSample returns the first record after the last checkpoint, or else that checkpoint's base. It changes nothing, and works even while a
+// store has the directory open. A missing directory gives an empty Sample; an unsupported format is an error.
 func ReadSample(dir string) (Sample, error) {
 	_, err := readVersion(dir)
 	if errors.Is(err, errNoVersion) {
@@ -25,7 +25,7 @@ func ReadSample(dir string) (Sample, error) {
 	}
 	log := filepath.Join(dir, nameLog)
 	if fetched := filepath.Join(dir, nameFetch, nameLog); exists(filepath.Join(dir, nameInstall)) && exists(fetched) {
-		log = fetched // Open will install it
+		log = fetched // a fetched checkpoint is complete, and the next Open replaces the old log with this one
 	}
 	if info, err := os.Stat(log); err != nil || !info.IsDir() {
 		return Sample{}, nil

@@ -25,14 +25,13 @@ type ScrubReport struct {
 	// Corrupt has the keys of records with a wrong checksum, at most 1,000. A Commit that writes or deletes these records repairs the
 	// state, and so does a Commit with Checkpoint.Full.
 	Corrupt [][]byte
-	// Err is other damage, or nil. It has a *CorruptError for a damaged structure of the state file, for a damaged segment of the
-	// log, or for a record whose key is unreadable. Only a full Commit repairs such a record.
+	// Err describes any other damage, or is nil. It wraps a *CorruptError for a damaged structure of the state file, for a damaged segment of
+	// the log, or for a record whose key is unreadable. Only a Commit with Checkpoint.Full repairs such a record.
 	Err error
 }
 
-// Scrub reads all records and all complete segments of the log, at a rate in bytes per second, and verifies their
-// checksums; 0 means without a limit. It returns early with the context's error. Cached data is not read from the disk
-// again.
+// Scrub reads all records and all complete segments of the log, and verifies their checksums. It reads at most rate bytes per second; 0
+// means no limit. If ctx ends, it returns the context's error. Data in the operating system's cache is not read from the disk again.
 func (s *Store) Scrub(ctx context.Context, rate int64) (ScrubReport, error) {
 	r := &scrub{ctx: ctx, rate: rate, store: s, report: ScrubReport{Started: time.Now()}}
 	err := errors.Join(r.state(s.state), r.log(s.log, s.segment.Load()))
@@ -60,7 +59,7 @@ type scrub struct {
 	report ScrubReport
 }
 
-// state reads the state in chunks, each in its own transaction, so that commits can reuse pages.
+// state reads the state in chunks. Each chunk has its own transaction, since an open transaction keeps commits from reusing pages.
 func (r *scrub) state(s *state) error {
 	var last []byte
 	for {
@@ -74,7 +73,7 @@ func (r *scrub) state(s *state) error {
 	}
 }
 
-// chunk reads the chunk after the stored key last, advances last, and returns the chunk's size. Damage is added to the report.
+// chunk reads the records after the key *last, advances *last, and returns the number of bytes read. It adds any damage to the report.
 func (r *scrub) chunk(s *state, last *[]byte) (read int, err error) {
 	if r.store != nil {
 		defer r.store.use()()
@@ -195,7 +194,7 @@ func (s *Store) scrubPeriodically(ctx context.Context) error {
 // state returns the damage of the state file, or nil.
 func (r *ScrubReport) state(path string) *CorruptError {
 	if len(r.Corrupt) > 0 {
-		return &CorruptError{Path: path, What: fmt.Sprintf("%d records are damaged, with key %q the first", len(r.Corrupt), brief(r.Corrupt[0]))}
+		return &CorruptError{Path: path, What: fmt.Sprintf("%d records are damaged; the first has key %q", len(r.Corrupt), brief(r.Corrupt[0]))}
 	}
 	if damage := (*CorruptError)(nil); errors.As(r.Err, &damage) && damage.Path == path {
 		return damage // the state is scrubbed first, so its error would be the first

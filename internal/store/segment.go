@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// The format of a segment, see docs/disk.md. Magic, version and checksum have the same offsets in all versions, so that a damaged
-// header is not taken for another version.
+// The format of a segment; see docs/disk.md. Magic, version and checksum have the same offsets in all versions, so that a damaged header is
+// not mistaken for the header of another version.
 const (
 	segmentMagic   = "FoxMQlog"
 	segmentVersion = 1
@@ -28,8 +28,8 @@ var ErrVersion = errors.New("unknown format version")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// CorruptError means that a file no longer contains the data that was written to it. A segment is corrupt only if later records exist;
-// otherwise its last write was merely interrupted.
+// CorruptError means that a file no longer contains the data that was written to it. A bad record in a segment counts as corrupt only if
+// intact records follow it; otherwise a crash merely interrupted the last write.
 type CorruptError struct {
 	Path    string
 	Segment uint64 // 0 if the file is not a segment
@@ -108,7 +108,7 @@ func parseHeader(b []byte, number uint64) (prior int64, err error) {
 	}
 	prior = int64(binary.BigEndian.Uint64(b[20:]))
 	if prior < 0 {
-		return 0, errors.New("the header's length of the segment before is out of range")
+		return 0, errors.New("the previous segment's size in the header is out of range")
 	}
 	return prior, nil
 }
@@ -122,8 +122,8 @@ func appendRecord(dst []byte, number uint64, offset int64, record Record) []byte
 	return dst
 }
 
-// checksum covers a record's length and bytes, and its segment and offset, so that an old record in a reused block is not taken for a
-// new one.
+// checksum covers a record's length and bytes. It also covers the segment and offset, so that an old record in a disk block that the file
+// system has reused is not mistaken for a new record.
 func checksum(number uint64, offset int64, framed []byte) uint32 {
 	const spread = 2654435761
 	return crc32.Update(uint32(offset)+uint32(number)*spread, castagnoli, framed)

@@ -13,7 +13,7 @@ type inspected struct {
 	number  uint64
 	size    int64  // size of the file in bytes
 	prior   int64  // size of the previous segment according to the header; -1: no valid header
-	whole   int64  // end of the last whole record
+	whole   int64  // offset at which the last whole (complete and undamaged) record ends
 	records int    // number of whole records
 	flaw    string // what is wrong after the whole records; "": nothing
 }
@@ -89,10 +89,12 @@ func missing(number uint64) inspected {
 	return inspected{number: number, prior: -1, flaw: "the file is missing"}
 }
 
-func endsEarly(size int64) string { return fmt.Sprintf("it ends there and had %d bytes", size) }
+func endsEarly(size int64) string {
+	return fmt.Sprintf("the file ends early: it should have %d bytes", size)
+}
 
-// firstFlawed returns the index of the first segment with a flaw, or len(all). Up to there, it limits each segment's valid size to
-// what the next segment's header records.
+// firstFlawed returns the index of the first segment with a flaw, or len(all). As a side effect it limits the valid size of each segment
+// that it checks to the size recorded in the next segment's header.
 func firstFlawed(all []inspected) int {
 	for i := range all {
 		in := &all[i]

@@ -10,7 +10,7 @@ import (
 // readAhead is how many bytes are read at once, unless a record is longer.
 const readAhead = 256 << 10
 
-// searchBudget limits the bytes that are checked in search of a whole record after a bad one.
+// searchBudget limits the bytes that are checksummed while searching for an intact record after a bad one.
 const searchBudget = 1 << 30
 
 // errBad is wrapped by errors about a segment's content, as opposed to read errors.
@@ -73,8 +73,8 @@ func (r *segmentReader) bytes(n int64) ([]byte, error) {
 	return r.window[r.at-r.from:][:n], nil
 }
 
-// search reports whether a whole record follows anywhere after the offset r.at. It first tries the offset that the bad record's length
-// points to, then every byte.
+// search reports whether an intact record follows anywhere after the bad record at r.at. It first tries the offset at which the bad
+// record's length field says that the next record begins, and then every offset.
 func (r *segmentReader) search() (bool, error) {
 	bad := r.at
 	if r.end-bad >= frameSize {
@@ -107,7 +107,7 @@ func (r *segmentReader) search() (bool, error) {
 	return false, nil
 }
 
-// whole reports whether a whole record begins at the present offset.
+// whole reports whether an intact record begins at the offset r.at.
 func (r *segmentReader) whole() (bool, error) {
 	switch _, err := r.next(); {
 	case err == nil:

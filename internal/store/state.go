@@ -26,8 +26,8 @@ var (
 
 const noRecords = "the root of its records is missing"
 
-// How full a page is left when it is split. Records that arrive in order, as in the first checkpoint or from a peer, never change an
-// earlier page, so pages can be fuller. Later changes can affect any page.
+// These are the fractions to which bbolt fills a page when it splits one. Records that arrive in key order, as in the first checkpoint or
+// from a peer, never change an earlier page, so pages can be fuller. Other changes can affect any page, so pages need spare room.
 const (
 	fillOrdered = 0.95
 	fillRandom  = 0.7
@@ -35,8 +35,8 @@ const (
 
 // state is the file with the records of the last checkpoint: a bbolt database.
 //
-// The list of its free pages is written with every transaction, which costs a few pages. Otherwise bbolt would read the
-// whole tree when it opens the file, in its own goroutine, where a damaged page would end the process.
+// The list of its free pages is written with every transaction, which costs a few pages. Without that list bbolt would read the whole tree
+// when it opens the file. It does so in its own goroutine, where a panic on a damaged page cannot be recovered.
 type state struct {
 	path   string
 	file   *os.File
@@ -119,13 +119,13 @@ func isContentError(err error) bool {
 	return err != nil && !isSystem && !isCorrupt(err) && !errors.Is(err, bolterrors.ErrTimeout)
 }
 
-// close waits until no transaction is open.
+// close waits until no transaction is open, and closes the file.
 func (s *state) close() error {
 	if s.db != nil && !s.broken.Load() {
 		return s.db.Close()
 	}
 	if s.file != nil {
-		// After a panic bbolt may hold its locks for ever, and the memory map, which stays, keeps the file locked.
+		// After a panic bbolt may hold its mutexes forever, so db.Close could hang. The remaining memory map would keep the file locked.
 		unlockFile(s.file)
 		_ = s.file.Close() // bbolt may have closed it
 	}
@@ -133,8 +133,8 @@ func (s *state) close() error {
 }
 
 // guard runs a function that reads or writes the file. bbolt does not verify its memory map, so a damaged page makes it panic or read
-// outside the map, and a read error of the disk causes a memory fault. All these become a *CorruptError. Run nothing but bbolt and
-// this package's decoding in it, so that other bugs are not taken for damage.
+// outside the map, and a read error of the disk causes a memory fault. guard turns all of these into a *CorruptError. The function should
+// call only bbolt and this package's decoders, so that other bugs are not mistaken for damage.
 func (s *state) guard(what string, f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -280,12 +280,12 @@ func (s *state) readHeader() (header, error) {
 // unlimited is the address space of a process without a limit.
 const unlimited = math.MaxUint64
 
-// mapShare divides a limited address space: one state file may reserve a sixteenth of it. The rest is for the heap, which holds the
-// state too, and for the files of other nodes in the process and of a checkpoint that is being fetched.
+// If the address space is limited, one state file may reserve 1/mapShare of it. The rest is needed for the heap, which holds the state too,
+// for the state files of other nodes in the same process, and for a checkpoint that is being fetched.
 const mapShare = 16
 
-// mapSize returns the address space to reserve for a state file; it takes no memory. A file that outgrows it is mapped again. Mapping again
-// waits until all readers (Views) are closed, so a slow backup or peer would delay a checkpoint.
+// mapSize returns how much address space to reserve for a state file; reserving uses no memory. The size is generous because bbolt must
+// remap a file that outgrows it. That waits until all readers (Views) are closed, so a slow backup or peer would delay a checkpoint.
 func mapSize(space uint64) int {
 	size := largestMap
 	for uint64(size) > space/mapShare {
@@ -294,8 +294,8 @@ func mapSize(space uint64) int {
 	return size
 }
 
-// explainMapping adds the remedy to an error of bbolt about mapping the file. When the file grows, bbolt keeps only the text of
-// the system's error, and has no map from then on.
+// explainMapping adds a remedy to an error of bbolt about mapping the file. It compares text because bbolt does not wrap the system's error
+// when it fails to remap a growing file. After such a failure bbolt has no memory map, and returns ErrInvalidMapping.
 func explainMapping(err error) error {
 	if strings.HasSuffix(err.Error(), syscall.ENOMEM.Error()) || errors.Is(err, bolterrors.ErrInvalidMapping) {
 		return fmt.Errorf("%w; raise the limit of address space (ulimit -v, LimitAS=) and restart", err)

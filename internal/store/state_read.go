@@ -22,7 +22,7 @@ type record struct {
 type reader struct {
 	state   *state
 	cursor  *bbolt.Cursor // nil at the end
-	last    []byte        // stored key before the next chunk; nil: start
+	last    []byte        // stored key after which the next chunk begins; nil: at the first record
 	records []record
 	buf     []byte
 }

@@ -7,8 +7,8 @@ import (
 	"hash/crc32"
 )
 
-// keyPrefix is how many bytes of a key are stored unchanged. bbolt takes keys of at most 32,768 bytes, and repeats them in inner pages;
-// ours could contain a client id and a topic filter of 65,535 bytes each.
+// keyPrefix is how many bytes of a key are stored unchanged. bbolt accepts keys of at most 32,768 bytes, and repeats them in inner pages.
+// The callers' keys can be longer: one may contain a client id and a topic filter of 65,535 bytes each.
 const keyPrefix = 1024
 
 // storedKey returns the key under which bbolt stores a record: the key itself, or for a long one its first keyPrefix bytes and its SHA-256.
@@ -21,7 +21,7 @@ func storedKey(key []byte) []byte {
 	return append(append(make([]byte, 0, keyPrefix+len(sum)), key[:keyPrefix]...), sum[:]...)
 }
 
-// storedSize returns the size of what appendStored appends.
+// storedSize returns an upper bound on the number of bytes that appendStored appends.
 func storedSize(key, value []byte) int {
 	if len(key) <= keyPrefix {
 		return 4 + len(value)
@@ -43,8 +43,8 @@ func appendStored(b, key, value []byte) []byte {
 	return b
 }
 
-// splitStored returns the record stored under a key; ok is false if it is damaged. The key of a damaged record is still returned if it is
-// readable. The slices are parts of the arguments.
+// splitStored decodes a bbolt key (stored) and value (b) into the record's key and value; ok is false if the record is damaged. The key of
+// a damaged record is still returned if it is readable. The results point into the arguments.
 func splitStored(stored, b []byte) (key, value []byte, ok bool) {
 	if len(b) < 4 {
 		return shortKey(stored), nil, false
@@ -65,7 +65,7 @@ func splitStored(stored, b []byte) (key, value []byte, ok bool) {
 	return key, value, ok
 }
 
-// shortKey returns the stored key if it is the record's whole key, or nil if it stands for a long key.
+// shortKey returns the stored key if it is the record's complete key, or nil if it is the shortened form of a long key.
 func shortKey(stored []byte) []byte {
 	if len(stored) > keyPrefix {
 		return nil
@@ -77,8 +77,8 @@ func recordChecksum(stored, rest []byte) uint32 {
 	return crc32.Update(crc32.Checksum(stored, castagnoli), castagnoli, rest)
 }
 
-// header describes the checkpoint in the state file. Meta is the caller's description of it, and the log continues at Segment. In an
-// unfinished import, Segment is 0 and Meta is the import's identity.
+// header describes the checkpoint in the state file. Meta is the caller's description of it, and the log continues at Segment. While a
+// checkpoint is still being fetched from a peer, Segment is 0 and Meta is the identity that was given to NewImport.
 type header struct {
 	Segment uint64
 	Records uint64 // number of records, which reveals a lost page

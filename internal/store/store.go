@@ -35,32 +35,32 @@ type Config struct {
 	// KeepBytes limits the segments from before the last checkpoint that are kept for peers that lag. Default 64 MiB;
 	// negative: none.
 	KeepBytes int64
-	// TailBytes limits the log that is kept for a peer that reads on from an older checkpoint (a Tail). Half of the free disk space is a
-	// limit too. Default 2 GiB. If it is negative, the next checkpoint drops every Tail.
+	// TailBytes limits the log that is kept for a peer that is reading the log after an older checkpoint (a Tail). That log may also take at
+	// most half of the free disk space. Default 2 GiB. If it is negative, the next checkpoint drops every Tail.
 	TailBytes int64
 	// ScrubInterval is the pause between two scrubs, ScrubRate their speed in bytes per second. A scrub verifies the checksums of all data.
 	// The defaults are 24 h and 4 MiB.
 	ScrubInterval time.Duration
 	ScrubRate     int64
-	// Replicated means that peers have the data too: a log that is damaged in its middle is cut there. Otherwise it is left as it is
-	// and cannot be opened.
+	// Replicated means that peers have the data too, so Open may cut a log at damage in its middle. If it is false, Open leaves such a log as
+	// it is and fails.
 	Replicated bool
-	// Ours reports whether a record belongs to this node's cluster. The log is cut before a segment whose first record does not. If Ours is
-	// nil, every record belongs.
+	// Ours reports whether a record belongs to this node's cluster. Open removes the first segment that begins with another cluster's record,
+	// and all later segments. If Ours is nil, every record belongs.
 	Ours func(record []byte) bool
 	// Used, if not nil, is called once, before the first urgent record (one that this node created) is appended.
 	Used func()
-	// First reports whether a record can be the first one in the log of a new directory. If First is nil, a damaged state is never
-	// rebuilt from the log.
+	// First reports whether a record can be the first one in the log of a new directory. If it can, the log is complete, and a damaged state
+	// can be rebuilt from it. If First is nil, the state is never rebuilt.
 	First func(record []byte) bool
 	// StopOnDamage makes Run end when a scrub finds the state damaged, so that the directory can be set aside at once.
 	StopOnDamage bool
-	// Level is the highest machine level that this program supports. Data of a higher one is refused. Default 1.
+	// Level is the highest machine level that this program supports. Open refuses data of a higher level. Default 1.
 	Level  uint64
 	Logger *zap.Logger // nil: silent
 	FS     FS          // file system of the log; nil: OS()
-	// Boot identifies the machine's boot. After a restart within the same boot no unsynced data is lost. Default: as
-	// reported by the system.
+	// Boot is an ID that changes whenever the computer restarts. As long as it is unchanged, no unsynced data can have been lost. Default:
+	// the system's boot ID.
 	Boot string
 }
 
@@ -92,7 +92,7 @@ type Store struct {
 	segment     atomic.Uint64 // first log segment after the last checkpoint; 0: no checkpoint
 	installed   atomic.Bool
 	damaged     atomic.Bool // a scrub has found the state damaged
-	held        []Record    // records that wait to share a sync with this node's next own records; used by the appender
+	held        []Record    // peers' records, kept in memory to be synced with this node's next own ones; used by the appender
 	heldBytes   int
 	marked      bool         // markUnsynced has succeeded; used by the appender
 	used        bool         // markUsed has succeeded; used by the appender
@@ -115,7 +115,7 @@ type Recovered struct {
 	Notes    []byte // last written by SetNotes; nil: never
 	Records  uint64 // number of records in the state
 	CutBytes int64  // size of an unfinished record at the log's end, left by a crash
-	Corrupt  error  // damage at which the log was cut; the rest was copied aside
+	Corrupt  error  // damage at which the log was cut; the removed part was copied to log/corrupt
 	Level    uint64 // machine level that a program must support to open the directory
 	Lost     string // if the store is empty: the directory into which this node's earlier data was set aside, or ""
 	Empty    bool   // nothing was ever stored
@@ -224,7 +224,7 @@ func (s *Store) openLog(h header) (err error) {
 	return nil
 }
 
-// logLosses logs the losses in the log that the caller of Open does not learn from Recovered.Corrupt.
+// logLosses logs the kinds of lost log data that Recovered.Corrupt does not report to the caller of Open.
 func (s *Store) logLosses(found *FoundLog) {
 	kept := zap.String("kept_in", filepath.Join(s.cfg.Dir, nameLog, asideDir))
 	synced := zap.Skip()
@@ -275,10 +275,11 @@ func (s *Store) Old(f func(record []byte) error) error {
 	return s.log.Old(s.segment.Load(), f)
 }
 
-// Append appends records to the log with one write, and with Sync syncs them. After an error none of them is in the log, and Append
-// may be called with them again. Append and Rotate are called by one goroutine at a time.
+// Append appends records to the log with one write, and syncs them if the durability is Sync. After an error none of them is in the log,
+// and Append may be called with them again. Append and Rotate are called by one goroutine at a time.
 //
-// Urgent records are those that this node created. With Sync, others wait in memory for the next urgent ones, to share their sync.
+// Records are urgent if this node created them. With durability Sync, other records wait in memory and are written with the next urgent
+// ones.
 func (s *Store) Append(records []Record, urgent bool) error {
 	if s.installed.Load() {
 		return ErrInstalled

@@ -6,17 +6,17 @@ import (
 )
 
 // ErrTailDropped means that the log after a checkpoint is no longer kept.
-var ErrTailDropped = errors.New("the log behind this checkpoint is no longer kept")
+var ErrTailDropped = errors.New("the log after this checkpoint is no longer kept")
 
-// Tail keeps the log after a checkpoint, even when newer ones exist: its base, and all segments from there on. They stay until Close,
-// unless they exceed Config.TailBytes or maxKept segments. It is safe for concurrent use.
+// Tail lets a peer read a checkpoint's base and all later segments, and keeps these files even when newer checkpoints exist. They stay
+// until Close, unless they exceed Config.TailBytes or maxKept segments. It is safe for concurrent use.
 type Tail struct {
 	log     *Log
 	segment uint64
 }
 
-// Tail keeps the log after the checkpoint. The caller must close it before the Store. The error is ErrTailDropped if later
-// checkpoints have already removed some of that log.
+// Tail returns a Tail for the View's checkpoint. The caller must close it before the Store. The error is ErrTailDropped if later
+// checkpoints have already removed some of the log after that checkpoint.
 func (v *View) Tail() (*Tail, error) { return v.log.keep(v.segment) }
 
 func (l *Log) keep(segment uint64) (*Tail, error) {
@@ -30,7 +30,7 @@ func (l *Log) keep(segment uint64) (*Tail, error) {
 	return t, nil
 }
 
-// Close releases the log. The next checkpoint removes what is not needed.
+// Close releases the Tail's segments. The next checkpoint removes them unless they are needed for another reason.
 func (t *Tail) Close() {
 	t.log.mu.Lock()
 	defer t.log.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// Report is the result of Verify. A directory without problems has no Corrupt, no StateError and no Problem in Log.
+// Report is the result of Verify. For an undamaged directory, Corrupt, StateError and every Problem in Log are empty.
 type Report struct {
 	Pending    bool         // an Install was interrupted, and Verify checked its new data; Open will finish it
 	Segment    uint64       // segment from which the log continues; 0: there is no checkpoint yet

@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Link proves the transition from one epoch to the next. It holds the seals (signed recovery reports) on the next epoch's first state,
-// sorted by creator. At least a supermajority has signed, and each signer lists as excluded all members that have not signed.
+// Link proves the transition from one epoch to the next. It holds the seals, sorted by creator: the signed recovery reports in which
+// members name the next epoch's first state. At least a supermajority has signed, and each seal lists all other members as excluded.
 //
 // If the epoch ended because the members changed, the link holds that change instead.
 type Link struct {
@@ -75,8 +75,8 @@ func sameState(a, b *event.RecoveryReport) bool {
 	return a.Round == b.Round && a.State == b.State && slices.Equal(a.Without, b.Without)
 }
 
-// next returns the domain of the epoch after the one with the given domain. The reports must agree. The hash includes a random
-// value of each member, so that no domain is ever used twice.
+// next returns the domain of the epoch after the one with the given domain. The reports must all have the same round and state. The hash
+// includes a random value from each member, so that no domain is ever used twice.
 func next(domain event.Domain, stands []event.RecoveryReport) event.Domain {
 	b := append([]byte("foxmq epoch\n"), domain[:]...)
 	b = binary.BigEndian.AppendUint64(b, stands[0].Round)

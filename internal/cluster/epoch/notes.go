@@ -10,13 +10,13 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Notes is what a member stores about epochs, next to its checkpoints. The zero value is that of a member in epoch 0 that has
+// Notes holds the facts about epochs that a member stores next to its checkpoints. The zero value describes a member in epoch 0 that has
 // lost no events.
 type Notes struct {
-	Links     []Link // from epoch 0 to the current one
+	Links     []Link // the links between all epochs from 0 to the current one
 	Forgotten bool   // the member has lost events that it signed in this epoch, and has created none since
 	Sealed    bool   // the member has signed ("sealed") the state that ends this epoch, and must create no more events in it
-	Anew      bool   // the member has sealed an empty state as the start of the current epoch
+	Anew      bool   // the current epoch began with an empty state, and this member signed that state
 	Behind    bool   // the member has missed a change of members, so it cannot catch up from its old data
 }
 
@@ -39,7 +39,7 @@ func (n *Notes) Domain(first event.Domain) event.Domain {
 	return domains[len(domains)-1]
 }
 
-// Lists returns the members of all epochs, those of the current one last. The keys are those of the founding members.
+// Lists returns the list of members of each epoch, the current one last. The argument keys holds the founding members' keys.
 func (n *Notes) Lists(keys []*ecdsa.PublicKey) []*membership.List {
 	lists := []*membership.List{membership.Founding(keys)}
 	for i, l := range n.Links {
@@ -54,8 +54,8 @@ func (n *Notes) Lists(keys []*ecdsa.PublicKey) []*membership.List {
 func (n *Notes) List(keys []*ecdsa.PublicKey) *membership.List { return n.Lists(keys)[len(n.Links)] }
 
 // Follow verifies further links, each against the members of the epoch that it ends, and returns the notes for the epoch to which they
-// lead. The keys are those of the founding members. A change of members does not clear Forgotten, because the lost events may be from after
-// the change.
+// lead. The argument keys holds the founding members' keys, and first is the domain of epoch 0. A change of members does not clear
+// Forgotten, because the member may have signed the lost events after the change.
 func (n *Notes) Follow(links []Link, keys []*ecdsa.PublicKey, first event.Domain) (Notes, error) {
 	domain, list, forgotten := n.Domain(first), n.List(keys), n.Forgotten
 	for _, l := range links {

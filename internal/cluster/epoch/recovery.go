@@ -1,10 +1,10 @@
 // Package epoch lets a cluster continue after too many of its members have lost events that they signed.
 //
-// A cluster's hashgraphs are its epochs, numbered from 0. Members that are restored from old copies of their data directories
-// no longer know their latest events. If more members than may be faulty are in this state, the current epoch ends: all
-// members catch up with the most advanced one, sign ("seal") its state, and start an empty graph on top of that state, with a
-// new signature domain. The seals form the [Link] from one epoch to the next. [Notes] are what each member stores about this.
-// An epoch also ends when the members change (package membership), with a link of another kind in the same chain.
+// A cluster runs one hashgraph after another; these are its epochs, numbered from 0. Members that are restored from old copies of their
+// data directories no longer know their latest events. If that affects more members than the cluster tolerates as faulty, the current epoch
+// ends: all members catch up with the most advanced one, sign ("seal") its state, and start an empty graph on top of that state, with a new
+// domain (the hash that binds signatures to one epoch). The seals form the [Link] from one epoch to the next. Each member stores the links
+// in its [Notes]. An epoch also ends when the members change (package membership); that adds a link of another kind.
 //
 // A [Recovery] tracks the reports of all members. It decides whether this member may create events, and when it may seal.
 //
@@ -35,12 +35,12 @@ type Recovery struct {
 	domain event.Domain
 
 	own         event.RecoveryReport // this member's latest report
-	others      []peer               // by slot; others[self] is unused
+	others      []peer               // indexed by position in the list of members (slot); others[self] is unused
 	agreedSince int64                // the time since which all reports agree; 0 if they differ
 	ending      bool                 // this member has sealed a state in this epoch
 }
 
-// peer is what is known about another member.
+// peer holds this member's knowledge of another member.
 type peer struct {
 	since        int64                // when the member connected; 0 if it is not connected
 	at           int64                // when its latest report on this connection arrived; 0: there is none
@@ -53,7 +53,7 @@ type peer struct {
 type Self struct {
 	Forgotten, Unsettled bool              // see event.RecoveryReport
 	Founding             bool              // the member has no data, and knows of no member that has any
-	Resettled            bool              // the member was restored from another cluster, and waits until the others have the same state
+	Resettled            bool              // restored from another cluster's backup; waits until the others have the same state
 	Round                uint64            // the latest round that the member has decided
 	State                [sha256.Size]byte // digest of the state; zero while the member is still catching up
 }
@@ -65,7 +65,7 @@ func New(self, members int, domain event.Domain, ending bool, random [16]byte) *
 		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
 		own: event.RecoveryReport{Creator: self, Random: random},
 	}
-	if a.bound == 0 { // no faulty member is tolerated, so all members take part and can tell each other which events were lost
+	if a.bound == 0 { // in a cluster too small to tolerate a fault, every member has every event, so one intact member is enough
 		a.bound = members - 1
 	}
 	return a
@@ -79,8 +79,8 @@ func (a *Recovery) Connected(member int, now int64) {
 	}
 }
 
-// Disconnected records that a member has disconnected. The member's latest report is kept, because a loss of events or a seal remains a
-// fact until the member reports otherwise.
+// Disconnected records that a member has disconnected. Its latest report is kept: if the member reported that it lost events or sealed a
+// state, that stays true until it reports otherwise.
 func (a *Recovery) Disconnected(member int) {
 	o := &a.others[member]
 	*o = peer{report: o.report, randomAtSeal: o.randomAtSeal}
@@ -105,7 +105,7 @@ func (a *Recovery) Record(s *event.RecoveryReport, now int64) {
 	o.report, o.at, o.old = *s, max(now, 1), false
 }
 
-// GiveUp excludes members that the local operator no longer waits for. The list is ascending. An empty list includes all members again.
+// GiveUp sets the members, in ascending order, that the local operator no longer waits for. An empty list includes all members again.
 func (a *Recovery) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
 
 // Anew excludes the listed members, and allows the cluster to restart with an empty state. It is used when no remaining member has data.
@@ -193,7 +193,7 @@ func (a *Recovery) count(now int64) (forgotten, unsettled int) {
 }
 
 // waiting returns how many other members wait for a new epoch. If that is more than the number of faulty members tolerated, at least one of
-// them is correct. This member can then wait too, without a report from every member that lost events.
+// them is correct, so a new epoch is really needed. This member then waits too, even if it lacks reports from members that lost events.
 func (a *Recovery) waiting() (count int) {
 	for member := range a.others {
 		if a.others[member].report.Waits {
@@ -237,8 +237,8 @@ func (a *Recovery) Unasked(now int64) (members []int) {
 	return members
 }
 
-// adoptRestart adopts the decision of another member's operator that the cluster may restart with an empty state. One operator is enough,
-// as when a new cluster is founded. Members that have connected since that decision are not excluded.
+// adoptRestart adopts the decision of another member's operator that the cluster may restart with an empty state. One operator's decision
+// is enough, as when a new cluster is founded. Of the members that this operator excluded, only those still disconnected stay excluded.
 func (a *Recovery) adoptRestart(now int64) {
 	anew, gone := false, []int(nil)
 	for member := range a.others {
@@ -257,8 +257,8 @@ func (a *Recovery) adoptRestart(now int64) {
 	}
 }
 
-// MayFound reports whether this member may found a cluster: every connected member has sent a report, and no new epoch
-// is needed.
+// MayFound reports whether this member may start a new, empty cluster: every connected member has sent a report, and no new epoch is
+// needed.
 func (a *Recovery) MayFound(now int64) bool {
 	for member := range a.others {
 		if _, known := a.Known(member, now); !known && a.others[member].since > 0 {

@@ -67,7 +67,7 @@ func makeAlone(dataDir string) (err error) {
 	if err := os.Rename(made, filepath.Dir(path)); err == nil || exists(path) {
 		return nil
 	}
-	return addressbook.Write(filepath.Dir(path), book, keys, true) // an older foxmq created the directory, but no book
+	return addressbook.Write(filepath.Dir(path), book, keys, true) // an older foxmq created the directory, but wrote no book into it
 }
 
 // mayBeAlone returns an error if a node has no address book, but its data or key belong to a cluster. A node that has run alone before is

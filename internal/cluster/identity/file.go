@@ -21,8 +21,8 @@ type note struct {
 	node     int
 }
 
-// noteFile is the format of the identity file. The address book is stored in base64, so that a search and replace of addresses on the host
-// does not change it. Comments in the file show it in readable form.
+// noteFile is the format of the identity file. The founding address book is stored in base64, so that an operator who replaces an address
+// in all files on the host does not change it. Comments in the file show the book in readable form.
 type noteFile struct {
 	Node     int    `toml:"node"`
 	Founding string `toml:"founding-book"`
@@ -92,9 +92,8 @@ func (id *Identity) SaveIn(dir string) error {
 	return nil
 }
 
-// usageFile is the format of the key's history file, which lies next to the key and is unrelated to the message history. It records that
-// the key has signed events, so a node without data can tell whether it is new or has lost its data. A node that runs alone has no such
-// file.
+// usageFile is the format of the key's history file, which is stored next to the key and is unrelated to the message history. It records
+// that the key has signed events, so a node without data can tell whether it is new or has lost its data. A node that runs alone has none.
 type usageFile struct {
 	Node    int    `toml:"node"`
 	Cluster string `toml:"cluster"`  // hash of the cluster's first address book
@@ -115,7 +114,7 @@ func (id *Identity) HistoryFile() string {
 	return filepath.Join(id.KeyDir, "history_"+addressbook.Fingerprint(&id.Key.PublicKey)+".toml")
 }
 
-// Remember creates the history file, if necessary, before the node signs an event.
+// Remember creates the key's history file (see usageFile) unless it exists. Call it before the node signs an event.
 func (id *Identity) Remember() error {
 	path := id.HistoryFile()
 	if id.Book() == nil || exists(path) {

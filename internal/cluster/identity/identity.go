@@ -1,9 +1,9 @@
 // Package identity determines which node of which cluster this is.
 //
 // A cluster is identified by the hash of its founding book, the address book with which it was first started. Its founding members are
-// identified by their keys and their order in that book. The book is stored in the data directory, so that a later address book can only
-// change addresses. Changes of members are stored there too (package membership), and the address book is rewritten to match them. If a
-// file disagrees with the stored events about the cluster, the signatures of the events decide.
+// identified by their keys and their order in that book. The book is stored in the data directory, so that editing the address book file
+// later can only change addresses. Changes of members are stored there too (package membership), and the address book file is rewritten to
+// match them. If a file names one cluster and the stored events were signed for another, the events' signatures decide.
 //
 // # Concurrency
 //
@@ -85,12 +85,12 @@ func (id *Identity) Peers() bool {
 	return l.Size() > 1 || l.Find(&id.Key.PublicKey) < 0
 }
 
-// Spare reports whether the cluster can continue without this node, and so can send it a state signed by a supermajority. That needs at
-// least four members.
+// Dispensable reports whether the cluster can continue without this node. The other members can then send it a state that a supermajority
+// has signed, should it lose its own. That needs at least four members.
 func (id *Identity) Spare() bool { return id.lists().last().Size() > 3 }
 
-// Moved reports whether the address book differs from the founding book in addresses or order. The first release of FoxMQ would take such a
-// book for the book of another cluster.
+// Moved reports whether the address book differs from the founding book in addresses or order. The first release of FoxMQ would mistake
+// such a book for the book of another cluster.
 func (id *Identity) Moved() bool {
 	b := id.present.Load()
 	return b != nil && b.Hash() != id.Founding.Hash()
@@ -99,8 +99,8 @@ func (id *Identity) Moved() bool {
 // Book returns the address book as it is in the file, or nil.
 func (id *Identity) Book() *addressbook.Book { return id.present.Load() }
 
-// join makes the node a member of the cluster with that founding book. The addresses come from the argument present, the current address
-// book.
+// join sets the identity's founding book, its lists of members, its member number and its current address book (the argument present). It
+// fails if that address book does not match the lists.
 func (id *Identity) join(founding, present *addressbook.Book, lists chain) error {
 	if err := lists.fits(founding, present); err != nil {
 		return err

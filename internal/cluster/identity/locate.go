@@ -12,8 +12,8 @@ import (
 )
 
 // locate finds the node's data directory, and reads the founding book (the address book with which the cluster first started) from it. A
-// node without data takes the founding book from the current address book. Such a node is refused if one of its possible data directories
-// does not match the current book.
+// node without data takes the founding book from the current address book. locate returns an error for such a node if any directory that
+// might be its own has data that does not match the current book.
 func (id *Identity) locate(cfg *Config, present *addressbook.Book) error {
 	found := examineDirs(cfg, &id.Key.PublicKey, present)
 	if i := slices.IndexFunc(found, func(f finding) bool { return f.belongsTo(&id.Key.PublicKey, present) }); i >= 0 {

@@ -52,7 +52,7 @@ func (c chain) last() *membership.List { return c[len(c)-1] }
 // errOtherCluster means that an address book names another founding book.
 var errOtherCluster = errors.New("the address book is of another cluster")
 
-// fits returns nil if the address book has the keys of a list in the chain, or holds a proposed or newer list of the same cluster.
+// fits returns nil if the address book has the same keys as a list in the chain, or holds a proposed or newer list of the same cluster.
 func (c chain) fits(founding, book *addressbook.Book) error {
 	if l := book.Later; l != nil && l.Founding.Hash() != founding.Hash() {
 		return errOtherCluster
@@ -145,7 +145,7 @@ func (id *Identity) writeBook(l *membership.List) error {
 		keys = append(keys, id.Key)
 	}
 	book := BookOf(id.Founding, &membership.List{Number: l.Number, Members: id.Locate(l.Members)})
-	if err := book.Validate(); err != nil { // an operator may have given a member the same address as a joining member
+	if err := book.Validate(); err != nil { // an operator may have edited a member's address to one that a joining member also uses
 		return err
 	}
 	if err := addressbook.Write(filepath.Dir(path), book, keys, true); err != nil {

@@ -14,18 +14,18 @@ const (
 	Agreement = int64(time.Hour)
 )
 
-// Report says which levels a member supports.
+// Report says which machine levels a member supports, and when it will agree to an upgrade.
 type Report struct {
 	Supports uint64        // the highest level that the member supports
 	Next     uint64        // the highest level that all members support, as far as the member knows
 	In       time.Duration // time left until the member signs its binding promise to support the level Next
-	Without  []int         // members that its operator agreed to exclude, ascending
+	Without  []int         // members that this member's operator agreed to leave out of the upgrade, ascending
 }
 
 // Tracker tracks the levels that all members support. Times are in ns of the local monotonic clock.
 type Tracker struct {
 	self         int
-	reports      []received // by slot
+	reports      []received // indexed by position in the list of members (slot)
 	delay        int64      // time between the last member supporting a level and the upgrade to it
 	next         uint64     // the highest level that all members support
 	since        int64      // when the delay starts: the last change of next, or the expiry of an unused promise
@@ -69,9 +69,9 @@ func (r *Tracker) Self(now int64) Report {
 	return s
 }
 
-// update recomputes the fields next and since. If the cluster has not upgraded within Lifetime of this member's first promise, the delay
-// starts again when the last promise has expired. An operator can therefore still go back to an older release most of the time, even if
-// some member keeps the upgrade from completing.
+// update recomputes the fields next and since. If the cluster has not upgraded within Lifetime of this member's first promise, the member
+// stops signing promises, and the delay starts again once they have all expired. A valid promise keeps older releases from starting, so
+// these pauses let an operator go back to an older release even if some member keeps the upgrade from ever completing.
 func (r *Tracker) update(now int64) {
 	if r.promisedAt > 0 && now-r.promisedAt > Lifetime {
 		r.since, r.promisedAt = now+Lifetime, 0
@@ -127,8 +127,8 @@ func (r *Tracker) Next(now int64) (level uint64, at int64) {
 	return r.next, at
 }
 
-// promiseTime returns when another member signs its promise for the next level. A member that does not know yet that all support
-// the level has not started its delay.
+// promiseTime returns when another member will sign its promise for the next level. If that member does not know yet that all members
+// support the level, its whole delay still lies ahead.
 func (r *Tracker) promiseTime(member int, now int64) int64 {
 	h := &r.reports[member]
 	if h.Next < r.next {

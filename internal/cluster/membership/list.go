@@ -1,7 +1,7 @@
 // Package membership has the rules by which the members of a cluster change while it runs.
 //
-// The members form a [List]. A [Poll], which is part of the replicated state, collects approvals of the next list and decides on one. The
-// current hashgraph then ends at the next round in which the members vote on their state. Those votes form a [Change], with which the
+// The members form a [List]. A [Poll], which is part of the replicated state, collects approvals of proposed lists and decides on one. The
+// current hashgraph then ends at the next round at which the members vote on the state's hash. Those votes form a [Change], with which the
 // members of the new list begin a new hashgraph on the same state (package epoch).
 //
 // The package is pure: times are passed as arguments. Its callers are internal/replica, internal/node and internal/sim.
@@ -95,9 +95,9 @@ func (l *List) Digest() event.Domain { return sha256.Sum256(l.Append([]byte("fox
 // ID returns the first bytes of the digest as text. Operators use it to compare lists.
 func (l *List) ID() string { return event.ID(l.Digest()).String() }
 
-// Next returns the list that results if the members with the numbers in the argument leave are removed, and those in the argument join are
-// added. A joining member with the number of a present member replaces it. One with a negative number gets the lowest number that is in
-// neither list.
+// Next returns the list that results from removing the members whose numbers are in the argument leave, and adding the members in the
+// argument join. A joining member with the number of a present member replaces that member. A joining member with a negative number gets
+// the lowest number that is in neither the old list nor the new one.
 func (l *List) Next(leave []int, join []Member) (*List, error) {
 	next := &List{Number: l.Number + 1, Members: slices.Clone(l.Members)}
 	leave = slices.Clone(leave)
@@ -154,7 +154,7 @@ func (l *List) Follows(present *List) error {
 // maxAddr bounds an address in bytes: a host name and a port.
 const maxAddr = 253 + 6
 
-// check returns an error if the list is invalid in itself.
+// check returns an error if the list is invalid regardless of the list before it.
 func (l *List) check() error {
 	if len(l.Members) == 0 {
 		return errors.New("a cluster needs at least one member")
@@ -180,7 +180,7 @@ type Change struct {
 	List  *List             // the new list
 	Round uint64            // the last round of the old graph
 	State [sha256.Size]byte // digest of the state with which the new graph begins
-	Next  event.Domain      // domain of the new graph; after Round, the old members vote on this value instead of their state
+	Next  event.Domain      // domain of the new graph (see End); for Round, the old members vote on it instead of the state's hash
 	Votes []event.Vote      // by ascending slot in the old list
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// ReadyFor is how long a joining member counts as ready, in ns after the consensus time up to which it has applied the stream. So a member
-// that lags behind or has stopped does not count as ready.
+// ReadyFor is how long a joining member counts as ready, in ns. The period starts at the consensus time up to which that member has applied
+// the stream, so a member that lags behind or has stopped does not count as ready.
 const ReadyFor = int64(10 * time.Second)
 
 // Poll is the vote on the next list: the approvals of present members, and the readiness of joining ones. Times are consensus times in ns.

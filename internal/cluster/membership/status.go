@@ -16,8 +16,8 @@ type Status struct {
 	NotSwitched []int      `json:"not_switched,omitempty" jsonschema:"members that have not told this node that they have the state of this list"`
 	Proposals   []Proposal `json:"proposals,omitempty" jsonschema:"the lists that members have approved"`
 
-	// These numbers are for metrics. Behind counts the members in NotSwitched. For the proposal with the most approvals, Approvals counts
-	// these approvals and Learning counts the joining members that are still catching up.
+	// These numbers are for metrics. Behind counts the members in NotSwitched. The other two describe the proposal with the most approvals:
+	// Approvals counts its approvals, and Learning counts its joining members that are still catching up.
 	Behind, Approvals, Learning int `json:"-"`
 }
 
@@ -85,7 +85,7 @@ func (s *Status) WaitsFor(p *Proposal) string {
 	ofPresent := "the approval of " + some(approvals, silent)
 	var ofNext string
 	switch {
-	case able <= max(0, approvals-(len(silent)-len(staying))): // the missing approvals will also be enough for the new list
+	case able <= max(0, approvals-(len(silent)-len(staying))): // the approvals that the present list still needs will satisfy the new list too
 		return ofPresent
 	case len(p.CatchingUp) == 0 && able >= approvals:
 		return "the approval of " + some(able, staying)

@@ -1,14 +1,14 @@
 // Package faultfs is an in-memory file system that loses power, fills up and fails on demand, for tests and the
 // simulator.
 //
-// It separates what a process sees from what is on disk: syncing a file puts its data on disk, and syncing a directory its names. After a
-// power loss each file keeps none of its unsynced data, all of it, a prefix, or random sectors, and each directory keeps any of its changed
-// names. A failed sync loses data in the same way, and a later successful one does not restore it, as on Linux. Directories themselves are
-// never lost. All of it is determined by a seed.
+// It keeps the data that a process sees apart from the data on disk. Syncing a file puts its content on disk, and syncing a directory puts
+// its file names on disk. After a power loss each file keeps none of its unsynced data, all of it, a prefix, or random sectors, and each
+// directory keeps any subset of its unsynced name changes. A failed sync loses data in the same way, and a later successful sync does not
+// restore it, as on Linux. Directories themselves are never lost. A seed determines all random choices.
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine; the hook is called without a lock held and may sleep. A run is
+// All methods may be called from any goroutine. The function given to SetHook is called without a lock held and may sleep. A run is
 // reproducible if the calls come in the same order.
 package faultfs
 
@@ -33,7 +33,7 @@ var ErrPower = errors.New("the power is gone")
 // Kind is the kind of an operation.
 type Kind int
 
-// The kinds.
+// The kinds of operations.
 const (
 	Open Kind = iota // opens a file without creating it
 	Create
@@ -46,7 +46,7 @@ const (
 	SyncDir
 )
 
-// Changes reports whether a read-only file system refuses the operation.
+// Changes reports whether the operation modifies the file system, so that a read-only file system would refuse it.
 func (k Kind) Changes() bool { return k != Open && k != Read && k != Sync && k != SyncDir }
 
 // Op is one operation.
@@ -65,7 +65,7 @@ type FS struct {
 	disk     map[string]*inode // the files by name, without the unsynced changes in moves
 	moves    []move            // changes of names since the last sync of their directory
 	points   int               // number of operations so far at which power can fail
-	cutAt    int               // the point at which power fails; 0: none
+	cutAt    int               // power fails when points reaches this value; 0: never
 	off      bool              // power is lost
 	life     int               // number of restarts; files opened before the last one are closed
 	capacity int64             // limit for the total size of all files in bytes; <0: unlimited
@@ -119,7 +119,7 @@ func (f *FS) Points() int {
 	return f.points
 }
 
-// CutAt makes power fail in the middle of the given operation, counted as by Points from 1.
+// CutAt makes power fail in the middle of the operation that raises the result of Points to the given value.
 func (f *FS) CutAt(point int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,7 +133,7 @@ func (f *FS) Lost() bool {
 	return f.off
 }
 
-// Restart simulates the end of the process, which closes all files, and removes all faults. After a power loss, unsynced data may be lost.
+// Restart simulates the end of the process: it closes all files and removes all faults. If power is true, unsynced data may be lost too.
 func (f *FS) Restart(power bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

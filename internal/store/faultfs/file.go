@@ -71,7 +71,7 @@ func (f *file) WriteAt(p []byte, at int64) (int, error) {
 	return n, err
 }
 
-// room returns how many bytes fit at that offset.
+// room returns how many bytes can be written at the offset before the file system is full.
 func (f *file) room(at int64) int64 {
 	if f.fs.capacity < 0 {
 		return 1 << 62
@@ -131,7 +131,7 @@ func (f *file) Close() error {
 	return nil
 }
 
-// Flip syncs an existing file and flips the bits of one byte that are set in mask, in memory and on disk.
+// Flip syncs an existing file, and then XORs the byte at the offset with mask, both in memory and on disk.
 func (f *FS) Flip(name string, at int64, mask byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -126,10 +126,10 @@ func (i *inode) sync() {
 	i.dirty = nil
 }
 
-// restart makes the process see what is on disk.
+// restart resets the content that the process sees to the content on disk.
 func (i *inode) restart() { i.data, i.diverged = slices.Clip(i.disk), false }
 
-// lose puts the surviving changes on disk. The process still sees all of them.
+// lose writes a random part of the unsynced changes to disk and discards the rest. The process still sees all of the changes.
 func (i *inode) lose(rng *rand.Rand) {
 	if len(i.dirty) == 0 {
 		return
