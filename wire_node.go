@@ -84,7 +84,7 @@ func openStore(o *Options, id *identity.Identity, log *zap.Logger) (*store.Store
 	}
 	s, err := store.Open(store.Config{
 		Dir: id.DataDir, Durability: durability, Logger: log.Named("store"),
-		Replicated: id.Peers(), StopOnDamage: id.Spare(), Ours: id.Ours, First: id.First, Level: level.Highest,
+		Replicated: id.Peers(), StopOnDamage: id.Dispensable(), Ours: id.Ours, First: id.First, Level: level.Highest,
 		Used: func() {
 			if err := id.Remember(); err != nil { // the directory may be read-only; then only the peers know that this node had data
 				log.Info("cannot note beside the key that this node has data", zap.Error(err))

@@ -48,7 +48,7 @@ func (n *Node) openEpoch() (err error) {
 			return err
 		}
 	}
-	if r.Empty && n.notes.Anew {
+	if r.Empty && n.notes.BeganEmpty {
 		n.epoch = n.notes.Number() - 1 // Node.restore then enters the next epoch
 	} else if r.Empty {
 		n.epoch = n.notes.Number()

@@ -280,7 +280,7 @@ func (s *state) readHeader() (header, error) {
 // unlimited is the address space of a process without a limit.
 const unlimited = math.MaxUint64
 
-// If the address space is limited, one state file may reserve 1/mapShare of it. The rest is needed for the heap, which holds the state too,
+// mapShare lets one state file reserve a sixteenth of a limited address space. The rest is needed for the heap, which holds the state too,
 // for the state files of other nodes in the same process, and for a checkpoint that is being fetched.
 const mapShare = 16
 

@@ -278,8 +278,7 @@ func (s *Store) Old(f func(record []byte) error) error {
 // Append appends records to the log with one write, and syncs them if the durability is Sync. After an error none of them is in the log,
 // and Append may be called with them again. Append and Rotate are called by one goroutine at a time.
 //
-// Records are urgent if this node created them. With durability Sync, other records wait in memory and are written with the next urgent
-// ones.
+// Records are urgent if this node created them. With durability Sync, other records wait in memory until the next urgent ones.
 func (s *Store) Append(records []Record, urgent bool) error {
 	if s.installed.Load() {
 		return ErrInstalled

@@ -35,14 +35,14 @@ func TestNothingBeginsAtAWord(t *testing.T) {
 			}
 			asked := c.members[c.rng.IntN(max(1, late))]
 			if c.down[late] {
-				asked.Anew([]int{late})
+				asked.AllowEmpty([]int{late})
 				c.run(time.Duration(c.rng.IntN(1000)) * time.Millisecond)
 				if c.rng.IntN(2) == 0 {
 					c.down[late] = false
 					c.start(late)
 				}
 			} else {
-				asked.Anew(nil)
+				asked.AllowEmpty(nil)
 			}
 			c.run(20 * time.Second)
 			if _, ok := c.linked(); !ok {

@@ -77,13 +77,13 @@ func sameState(a, b *event.RecoveryReport) bool {
 
 // next returns the domain of the epoch after the one with the given domain. The reports must all have the same round and state. The hash
 // includes a random value from each member, so that no domain is ever used twice.
-func next(domain event.Domain, stands []event.RecoveryReport) event.Domain {
+func next(domain event.Domain, reports []event.RecoveryReport) event.Domain {
 	b := append([]byte("foxmq epoch\n"), domain[:]...)
-	b = binary.BigEndian.AppendUint64(b, stands[0].Round)
-	b = append(b, stands[0].State[:]...)
-	for i := range stands {
-		b = binary.BigEndian.AppendUint64(b, uint64(stands[i].Creator))
-		b = append(b, stands[i].Random[:]...)
+	b = binary.BigEndian.AppendUint64(b, reports[0].Round)
+	b = append(b, reports[0].State[:]...)
+	for i := range reports {
+		b = binary.BigEndian.AppendUint64(b, uint64(reports[i].Creator))
+		b = append(b, reports[i].Random[:]...)
 	}
 	return sha256.Sum256(b)
 }

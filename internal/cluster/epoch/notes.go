@@ -13,11 +13,11 @@ import (
 // Notes holds the facts about epochs that a member stores next to its checkpoints. The zero value describes a member in epoch 0 that has
 // lost no events.
 type Notes struct {
-	Links     []Link // the links between all epochs from 0 to the current one
-	Forgotten bool   // the member has lost events that it signed in this epoch, and has created none since
-	Sealed    bool   // the member has signed ("sealed") the state that ends this epoch, and must create no more events in it
-	Anew      bool   // the current epoch began with an empty state, and this member signed that state
-	Behind    bool   // the member has missed a change of members, so it cannot catch up from its old data
+	Links      []Link // the links between all epochs from 0 to the current one
+	Forgotten  bool   // the member has lost events that it signed in this epoch, and has created none since
+	Sealed     bool   // the member has signed ("sealed") the state that ends this epoch, and must create no more events in it
+	BeganEmpty bool   // the current epoch began with an empty state, and this member signed that state
+	Behind     bool   // the member has missed a change of members, so it cannot catch up from its old data
 }
 
 // Number returns the number of the current epoch.
@@ -78,9 +78,9 @@ const notesVersion = 1
 const (
 	noteForgotten byte = 1 << iota
 	noteSealed
-	noteAnew
+	noteBeganEmpty
 	noteBehind
-	allNotes = noteForgotten | noteSealed | noteAnew | noteBehind
+	allNotes = noteForgotten | noteSealed | noteBeganEmpty | noteBehind
 )
 
 // Append appends the notes' encoding.
@@ -92,8 +92,8 @@ func (n *Notes) Append(dst []byte) []byte {
 	if n.Sealed {
 		flags |= noteSealed
 	}
-	if n.Anew {
-		flags |= noteAnew
+	if n.BeganEmpty {
+		flags |= noteBeganEmpty
 	}
 	if n.Behind {
 		flags |= noteBehind
@@ -116,11 +116,11 @@ func DecodeNotes(b []byte) (n Notes, err error) {
 	if len(b) < 2 || b[0] != notesVersion || b[1]&^allNotes != 0 {
 		return n, ErrNotes
 	}
-	n.Forgotten, n.Sealed, n.Anew = b[1]&noteForgotten != 0, b[1]&noteSealed != 0, b[1]&noteAnew != 0
+	n.Forgotten, n.Sealed, n.BeganEmpty = b[1]&noteForgotten != 0, b[1]&noteSealed != 0, b[1]&noteBeganEmpty != 0
 	n.Behind = b[1]&noteBehind != 0
 	if n.Links, err = DecodeLinks(b[2:]); err != nil {
 		return Notes{}, fmt.Errorf("%w: %w", ErrNotes, err)
 	}
-	n.Anew = n.Anew && len(n.Links) > 0
+	n.BeganEmpty = n.BeganEmpty && len(n.Links) > 0
 	return n, nil
 }

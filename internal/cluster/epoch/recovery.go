@@ -51,9 +51,9 @@ type peer struct {
 
 // Self is the state that a member reports about itself.
 type Self struct {
-	Forgotten, Unsettled bool              // see event.RecoveryReport
+	Forgotten, Unsettled bool              // the member has lost events that it signed; it does not know yet whether it has
 	Founding             bool              // the member has no data, and knows of no member that has any
-	Resettled            bool              // restored from another cluster's backup; waits until the others have the same state
+	Restored             bool              // restored from another cluster's backup; waits until the others have the same state
 	Round                uint64            // the latest round that the member has decided
 	State                [sha256.Size]byte // digest of the state; zero while the member is still catching up
 }
@@ -65,7 +65,7 @@ func New(self, members int, domain event.Domain, ending bool, random [16]byte) *
 		self: self, bound: event.Members(members).Faulty(), domain: domain, others: make([]peer, members), ending: ending,
 		own: event.RecoveryReport{Creator: self, Random: random},
 	}
-	if a.bound == 0 { // in a cluster too small to tolerate a fault, every member has every event, so one intact member is enough
+	if a.bound == 0 { // so small a cluster needs all members to run, so one intact member can tell the others which events they lost
 		a.bound = members - 1
 	}
 	return a
@@ -108,8 +108,8 @@ func (a *Recovery) Record(s *event.RecoveryReport, now int64) {
 // GiveUp sets the members, in ascending order, that the local operator no longer waits for. An empty list includes all members again.
 func (a *Recovery) GiveUp(members []int) { a.own.Without, a.own.Next = members, event.Domain{} }
 
-// Anew excludes the listed members, and allows the cluster to restart with an empty state. It is used when no remaining member has data.
-func (a *Recovery) Anew(without []int) {
+// AllowEmpty excludes the listed members, and lets the cluster restart with an empty state. It is used when no remaining member has data.
+func (a *Recovery) AllowEmpty(without []int) {
 	a.GiveUp(without)
 	a.own.Anew = true
 }
@@ -126,7 +126,7 @@ func (a *Recovery) Report(me Self, now int64) event.RecoveryReport {
 	}
 	s.Next, s.Forgotten, s.Unsettled, s.Round, s.State = event.Domain{}, me.Forgotten, me.Unsettled, me.Round, me.State
 	forgotten, _ := a.count(now)
-	s.Waits = a.ending || (max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0 || me.Resettled) && !a.anyOld()
+	s.Waits = a.ending || (max(forgotten, a.waiting()) > a.bound || me.Founding && forgotten > 0 || me.Restored) && !a.anyOld()
 	switch {
 	case !s.Waits || s.State == [sha256.Size]byte{} || len(a.Awaited(now)) > 0 || len(a.others)-len(s.Without) < event.Members(len(a.others)).Quorum(),
 		me.Founding && !s.Anew:
@@ -151,16 +151,16 @@ func (a *Recovery) seal() {
 func (a *Recovery) Sealing() bool { return a.agreedSince > 0 }
 
 // reports returns the reports of all members that are not excluded, by ascending slot. The argument own is this member's report.
-func (a *Recovery) reports(own *event.RecoveryReport) (stands []event.RecoveryReport) {
+func (a *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryReport) {
 	for member := range a.others {
 		switch {
 		case member == a.self:
-			stands = append(stands, *own)
+			reports = append(reports, *own)
 		case !a.GivenUp(member):
-			stands = append(stands, a.others[member].report)
+			reports = append(reports, a.others[member].report)
 		}
 	}
-	return stands
+	return reports
 }
 
 // sealOutdated reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
@@ -253,7 +253,7 @@ func (a *Recovery) adoptRestart(now int64) {
 		}
 	}
 	if anew && (!a.own.Anew || !slices.Equal(a.own.Without, without)) {
-		a.Anew(without)
+		a.AllowEmpty(without)
 	}
 }
 

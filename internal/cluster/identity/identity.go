@@ -87,7 +87,7 @@ func (id *Identity) Peers() bool {
 
 // Dispensable reports whether the cluster can continue without this node. The other members can then send it a state that a supermajority
 // has signed, should it lose its own. That needs at least four members.
-func (id *Identity) Spare() bool { return id.lists().last().Size() > 3 }
+func (id *Identity) Dispensable() bool { return id.lists().last().Size() > 3 }
 
 // Moved reports whether the address book differs from the founding book in addresses or order. The first release of FoxMQ would mistake
 // such a book for the book of another cluster.

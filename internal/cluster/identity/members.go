@@ -50,7 +50,7 @@ func chainOf(dir string, founding *addressbook.Book) chain {
 func (c chain) last() *membership.List { return c[len(c)-1] }
 
 // errOtherCluster means that an address book names another founding book.
-var errOtherCluster = errors.New("the address book is of another cluster")
+var errOtherCluster = errors.New("the address book belongs to another cluster")
 
 // fits returns nil if the address book has the same keys as a list in the chain, or holds a proposed or newer list of the same cluster.
 func (c chain) fits(founding, book *addressbook.Book) error {

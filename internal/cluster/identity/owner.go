@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// owner identifies the cluster and the member that a data directory belongs to, as far as its contents tell.
+// owner identifies the cluster and the member that a data directory belongs to, as far as its contents show.
 type owner struct {
 	founding *addressbook.Book // the book of the cluster for which the events are signed; nil if no known book matches
 	chain    chain             // the cluster's lists of members; set by the method belongs
@@ -165,7 +165,7 @@ func otherKeys(dir, path string, l *membership.List, err error) error {
 	}
 	if !ok || len(differ.Missing) == len(l.Members) {
 		return refuse("use that cluster's address book, or a new directory: --data-dir",
-			"%s belongs to another cluster: no key of it is in %s", dir, path)
+			"%s belongs to another cluster: none of that cluster's keys is in %s", dir, path)
 	}
 	return refuse("restore the keys: addresses may be edited, members change by foxmq members",
 		"%s has other keys than the cluster of %s: %s", path, dir, difference(l, differ))
@@ -179,7 +179,7 @@ func difference(l *membership.List, differ *addressbook.KeysError) string {
 	var parts []string
 	for _, key := range differ.Missing[:min(len(differ.Missing), maxNamed)] {
 		number := l.Members[l.Find(key)].Number
-		parts = append(parts, fmt.Sprintf("it lacks that of node %d (%s)", number, addressbook.Fingerprint(key)))
+		parts = append(parts, fmt.Sprintf("it lacks the key of node %d (%s)", number, addressbook.Fingerprint(key)))
 	}
 	for _, key := range differ.Added[:min(len(differ.Added), maxNamed)] {
 		parts = append(parts, "it adds "+addressbook.Fingerprint(key))

@@ -26,7 +26,7 @@ func TestForeignDirectoriesAreRefused(t *testing.T) {
 		"a key replaced": {replaced, 0, []string{
 			"node 2 (" + addressbook.Fingerprint(c.book.Members[2].Key), "adds " + addressbook.Fingerprint(replaced.book.Members[2].Key),
 		}},
-		"a member left out": {c.moved(0, 1), 0, []string{"lacks that of node 2"}},
+		"a member left out": {c.moved(0, 1), 0, []string{"lacks the key of node 2"}},
 	} {
 		n := newNode(t)
 		n.cfg.DataDir = filepath.Join(n.cfg.Dir, "mine")

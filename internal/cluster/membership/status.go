@@ -85,7 +85,7 @@ func (s *Status) WaitsFor(p *Proposal) string {
 	ofPresent := "the approval of " + some(approvals, silent)
 	var ofNext string
 	switch {
-	case able <= max(0, approvals-(len(silent)-len(staying))): // the approvals that the present list still needs will satisfy the new list too
+	case able <= max(0, approvals-(len(silent)-len(staying))): // the approvals that the old list still needs are enough for the new list
 		return ofPresent
 	case len(p.CatchingUp) == 0 && able >= approvals:
 		return "the approval of " + some(able, staying)

@@ -67,7 +67,7 @@ func (c *Coordinator) giveUp(p *driver.Status) (without []int, err error) {
 	c.cfg.Logger.Warn("continuing without missing members or data, as the operator asked", zap.Ints("without_members", c.cfg.List.Numbers(without)),
 		zap.Bool("with_nothing", nothing))
 	if nothing {
-		c.rules.Anew(without)
+		c.rules.AllowEmpty(without)
 	} else {
 		c.rules.GiveUp(without)
 	}

@@ -198,7 +198,7 @@ func (c *Coordinator) self(ctx context.Context) (me epoch.Self) {
 	}
 	me = epoch.Self{
 		Forgotten: p.Memory == driver.Forgotten || c.cfg.LacksState && c.cfg.List.Number == 1 && c.cfg.Epoch > 0 || forgotten && p.Memory == driver.Unsettled,
-		Unsettled: p.Memory == driver.Unsettled, Founding: c.hasNothing(p), Resettled: c.JustRestored(), Round: p.Pending - 1,
+		Unsettled: p.Memory == driver.Unsettled, Founding: c.hasNothing(p), Restored: c.JustRestored(), Round: p.Pending - 1,
 	}
 	if !waits || c.cfg.LacksState {
 		return me
@@ -247,7 +247,7 @@ func (c *Coordinator) leave(links []epoch.Link) error {
 			c.cfg.Node.Fail(ErrHistories)
 			return nil
 		}
-		next.Anew = c.notes.Sealed && !next.Behind
+		next.BeganEmpty = c.notes.Sealed && !next.Behind
 	}
 	if err := c.cfg.Node.WriteNotes(&next); err != nil {
 		return err
