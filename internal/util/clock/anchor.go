@@ -14,14 +14,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// anchor records the cluster's time and the machine's uptime at one moment. It is valid until the machine restarts.
+// anchor records the cluster's time and the computer's uptime at one moment. It is valid until the computer reboots.
 type anchor struct {
 	boot   string
 	uptime int64
 	time   int64
 }
 
-// at returns the cluster's time at a later moment; ok is false if the machine has restarted since.
+// at returns the cluster's time at a later moment; ok is false if the computer has rebooted since.
 func (a anchor) at(now Moment) (time int64, ok bool) {
 	if a.boot == "" || a.boot != now.Boot || now.Uptime < a.uptime {
 		return 0, false
@@ -29,7 +29,7 @@ func (a anchor) at(now Moment) (time int64, ok bool) {
 	return a.time + now.Uptime - a.uptime, true
 }
 
-// encode returns the file's content: one line that ends with a checksum.
+// encode returns the content of the clock file, which stores the anchor: one line that ends with a checksum.
 func (a anchor) encode() string {
 	line := fmt.Sprintf("%s %d %d", a.boot, a.uptime, a.time)
 	return fmt.Sprintf("%s %08x\n", line, crc32.ChecksumIEEE([]byte(line)))
@@ -69,7 +69,7 @@ func (c *Config) timeFromFile(now Moment) (time int64, ok bool) {
 	return a.at(now)
 }
 
-// write writes the clock file, unless no directory is configured or the machine does not report its uptime.
+// write writes the clock file, unless no directory is configured or the operating system does not report its uptime.
 func (c *Clock) write() {
 	c.mu.Lock()
 	a := c.anchor

@@ -1,23 +1,21 @@
-// Package clock provides a node's time. The system's clock may be wrong at a start and corrected in steps later, but the
-// cluster's time never goes back, and timeouts must last as long as requested. So a Clock does not just return the
-// system's time:
+// Package clock provides a node's time. The system's clock may be wrong when the node starts and jump when it is corrected, but the
+// cluster's time never goes back, and timeouts must last as long as requested. So a Clock does not just return the system's time:
 //
 //   - While the process runs, the clock runs evenly. Jumps of the system's clock are ignored; large ones are logged.
 //   - If it is far behind the time that the cluster agreed on, it jumps to that time.
-//   - Over a restart it continues by the time that really passed, as long as the machine itself was not restarted. For
-//     that, a file relates the cluster's time to the machine's uptime.
+//   - Over a restart it advances by the time that really passed, as long as the computer itself was not rebooted. For
+//     that, a file relates the cluster's time to the computer's uptime.
 //
 // Differences below Tolerance are ignored, so that small corrections of the system's clock take effect.
 //
-// # Why clocks that follow each other do not run away
+// # Why the clocks do not keep pushing each other forward
 //
-// The cluster's time is a median that lies between the times of two correct members. A clock that is behind jumps to that
-// median, so it never overtakes the fastest correct clock. A faulty member can neither pull the others ahead nor hold
-// them back.
+// The cluster's time is a median that lies between the times of two correct members. A clock that is behind jumps to that median, so it
+// never overtakes the fastest correct clock. A faulty member's clock can neither pull the others ahead nor hold them back.
 //
-// If the median does not rise, each transaction advances the cluster's time by a microsecond. More than a million transactions a second,
-// which a faulty member can produce at will, therefore push the cluster's time ahead of all clocks, and the clocks follow. If they did not,
-// the cluster's time would stand still until they had caught up.
+// There is one exception. If the median does not rise, each transaction advances the cluster's time by a microsecond. More than a million
+// transactions a second, which a faulty member can produce, therefore push the cluster's time ahead of all clocks. The clocks then jump to
+// that time. If they did not, the cluster's time would stand still until they had caught up.
 //
 // # Concurrency
 //
@@ -42,7 +40,7 @@ const Tolerance = time.Minute
 // checkEvery is how often Run checks the system's clock.
 const checkEvery = 10 * time.Second
 
-// Moment is a reading of the machine's clocks.
+// Moment is a reading of the computer's clocks.
 type Moment struct {
 	Wall   int64  // the system's clock: ns since 1970, right or wrong
 	Boot   string // identifies the machine's boot; "" if unknown
@@ -54,7 +52,7 @@ type Config struct {
 	Dir         string        // directory of the clock file, which survives a restart; "": no file
 	Logger      *zap.Logger   // nil: silent
 	Steady      func() int64  // monotonic clock in ns, with any origin; nil: Go's monotonic clock
-	ReadMachine func() Moment // reads the machine's clocks; nil: the real ones, or Steady as the system's clock if that is set
+	ReadMachine func() Moment // reads the computer's clocks; if nil, the real clocks are used, or Steady if that is set
 }
 
 func (c *Config) defaults() {
@@ -77,8 +75,8 @@ func (c *Config) defaults() {
 type Clock struct {
 	cfg    Config
 	base   int64        // the value of Now at the moment when Config.Steady returned 0
-	ahead  atomic.Int64 // ns by which Time is ahead of Now; never falls
-	agreed atomic.Bool  // Time is close to the cluster's time
+	ahead  atomic.Int64 // ns by which Time is ahead of Now; never decreases
+	agreed atomic.Bool  // Time has been found close to the cluster's time
 	dirty  pace.Signal  // the clock file must be written
 
 	offset int64 // last result of systemOffset, ignoring small changes; used by Run only
@@ -127,12 +125,12 @@ func (c *Clock) Wall() int64 { return c.cfg.ReadMachine().Wall }
 func (c *Clock) System(at int64) int64 {
 	ahead := time.Duration(c.Wall() - c.Time())
 	if !far(int64(ahead)) {
-		return at // unchanged, so that all nodes report the same time
+		return at // ignore a small difference, so that all nodes report the same time
 	}
 	return at + int64(ahead.Round(time.Second))
 }
 
-// Agreed tells the clock the latest time that the cluster agreed on. If Time was far behind, it jumps there, and moved is true.
+// Agreed tells the clock the latest time that the cluster agreed on. If Time was far behind that time, it jumps forward, and moved is true.
 func (c *Clock) Agreed(on int64) (moved bool) {
 	apart := on - c.Time()
 	switch {
@@ -149,7 +147,7 @@ func (c *Clock) Agreed(on int64) (moved bool) {
 func (c *Clock) jumpTo(to int64) {
 	now := c.cfg.ReadMachine()
 	c.mu.Lock()
-	by := max(0, to-c.Time()) // Run may have moved it meanwhile
+	by := max(0, to-c.Time()) // Run may have advanced Time meanwhile
 	c.ahead.Add(by)
 	c.anchor = anchor{now.Boot, now.Uptime, c.Time()}
 	c.mu.Unlock()
@@ -158,8 +156,8 @@ func (c *Clock) jumpTo(to int64) {
 		rounded("behind_by", by), zap.Time("time", time.Unix(to/1e9, 0).UTC()))
 }
 
-// requestWrite makes Run write the clock file. It is called only when Time is close to the cluster's time. Otherwise the system's clock is
-// the better guess at the next start.
+// requestWrite makes Run write the clock file. It is called only when Time is close to the cluster's time. A file with any other time would
+// be a worse guide at the next start than the system's clock.
 func (c *Clock) requestWrite() {
 	c.agreed.Store(true)
 	c.dirty.Raise()
@@ -183,7 +181,7 @@ func (c *Clock) Run(ctx context.Context, moved func()) error {
 	}
 }
 
-// check compares the clock with the machine's clocks. It reports whether Time jumped forward because the machine was suspended.
+// check compares the clock with the computer's clocks. It reports whether Time jumped forward because the computer was suspended.
 func (c *Clock) check() (moved bool) {
 	now := c.cfg.ReadMachine()
 	if off := c.systemOffset(now); far(off - c.offset) {
@@ -206,7 +204,7 @@ func (c *Clock) systemOffset(now Moment) int64 {
 	return now.Wall - now.Uptime
 }
 
-// catchUp adds the time for which the machine was suspended to Time, and returns it. Small differences are ignored.
+// catchUp advances Time by the duration for which the computer was suspended, and returns that duration. Up to Tolerance is ignored.
 func (c *Clock) catchUp(now Moment) (ns int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -16,7 +16,7 @@ func AppendBlock(dst, b []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
 }
 
-// firstAlloc limits the bytes that are allocated for a block before its data has arrived, since its length may be false.
+// firstAlloc limits the bytes that are allocated for a block before its data has arrived, since the announced length may be wrong.
 const firstAlloc = 1 << 20
 
 // ReadBlock reads a block of at most limit bytes.

@@ -10,7 +10,7 @@ import (
 // Decoder reads the fields of an encoding in memory. It keeps the first error, and later reads return zero values, so a caller
 // reads all fields and checks Err once. It returns parts of its input, without copying them.
 type Decoder struct {
-	Rest []byte // what has not been read
+	Rest []byte // the input that has not been read yet
 	Err  error
 
 	malformed error

@@ -4,15 +4,15 @@ package container
 // block is the number of items in each block of a long FIFO.
 const block = 64
 
-// FIFO is a first-in, first-out queue that reuses its memory. Items beyond the first block are in further blocks, so a long queue is
-// never copied, and takes little more memory than its items. The zero value is empty.
+// FIFO is a first-in, first-out queue that reuses its memory. It stores its items in blocks of 64, so a long queue is never copied when it
+// grows, and takes little more memory than its items. The zero value is empty.
 type FIFO[T any] struct {
 	items []T // ring buffer with the oldest items; its length is a power of two
 	start int
 	size  int // number of items in the ring buffer
 
 	later [][]T // the newer items, in blocks; all but the last are full
-	spare [][]T // empty blocks
+	spare [][]T // empty blocks for reuse
 
 	// Keep is the number of items for which an emptied queue keeps memory. Set it for a queue that fills and empties often.
 	Keep int
@@ -102,7 +102,7 @@ func (q *FIFO[T]) next() {
 	}
 }
 
-// grow doubles the array of items.
+// grow doubles the size of the ring buffer.
 func (q *FIFO[T]) grow() {
 	items := make([]T, max(8, 2*len(q.items)))
 	for i := range q.size {

@@ -1,6 +1,6 @@
-// Package fair schedules waiting requests fairly: first among users, then among a user's addresses, then among an address's clients.
-// The one that has been served least is next, so a client with few requests does not wait for those with many, and nobody waits for
-// an idle client.
+// Package fair schedules waiting requests fairly: first among users, then among a user's addresses, then among an address's clients. At
+// each level, the user, address or client that has been served least is next. So a client with few requests does not wait behind clients
+// with many, and an idle client delays nobody.
 //
 // A Queue orders requests, a Semaphore is a weighted semaphore that serves waiters fairly, and Turns limits how many
 // goroutines work at a time.

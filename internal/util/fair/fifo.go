@@ -5,11 +5,10 @@ import (
 	"sync"
 )
 
-// An empty fifo keeps its slice if the capacity is at most keptRequests. A larger one, up to spareRequests, is left for other fifos to
-// reuse.
+// An empty fifo keeps its slice if the capacity is at most keptRequests. A larger slice, up to spareRequests, is reused by other fifos.
 const keptRequests, spareRequests = 16, 4096
 
-// request is a waiting value and its cost.
+// request is a value that waits to be served, and the cost of serving it.
 type request[T any] struct {
 	value T
 	cost  int64
@@ -58,7 +57,7 @@ func (f *fifo[T]) remove(matches func(*T) bool) (value T, ok bool) {
 	return *new(T), false
 }
 
-// recycle resets an empty fifo, and gives up its slice if that is large.
+// recycle resets the fifo if it is empty, and releases its slice if that is large.
 func (f *fifo[T]) recycle() {
 	if f.len() > 0 {
 		return

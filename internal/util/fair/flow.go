@@ -3,20 +3,20 @@ package fair
 // notQueued is the index of a flow that is not in its parent's heap.
 const notQueued = -1
 
-// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its times are virtual: they are measured in cost, and
-// advance when requests are served.
+// flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its times are virtual: they advance by the cost of
+// each request that is served. Of a flow's children, the one with the earliest start time is served first.
 type flow[T any] struct {
 	key    Key
-	parent *flow[T] // nil: the root
+	parent *flow[T] // nil for the root
 	start  uint64   // virtual time at which the next request starts
 	finish uint64   // virtual time at which the last request finished
-	since  uint64   // order of arrival in the parent's heap, which breaks ties of start
-	index  int      // in the parent's heap, or notQueued
+	since  uint64   // order of arrival in the parent's heap; decides between equal start times
+	index  int      // index in the parent's heap, or notQueued
 
 	requests fifo[T] // only clients have requests
 
-	credit   uint64     // how far before the virtual time (now) a child may start after a pause
-	now      uint64     // virtual time: the start of the child served last; initially equal to credit
+	credit   uint64     // head start of a child that was idle: its start time may be this far before the field now
+	now      uint64     // current virtual time: the start time of the child served last; initially equal to credit
 	latest   uint64     // highest finish time of any child
 	arrivals uint64     // number of times that a child has entered the heap
 	heap     []*flow[T] // the children with waiting requests, the next one to serve first
@@ -32,12 +32,12 @@ func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
 	return c
 }
 
-// beforeDrop advances the parent's time past this flow's finish, so that a flow that is dropped and created again is served no earlier.
+// beforeDrop advances the parent's time past this flow's finish time, so that a flow gains nothing by being dropped and created again.
 func (f *flow[T]) beforeDrop() { f.parent.now = max(f.parent.now, f.finish+f.credit) }
 
 func (f *flow[T]) waiting() bool { return f.index != notQueued }
 
-// empty reports whether no request waits here or below.
+// empty reports whether neither the flow nor any of its descendants has a waiting request.
 func (f *flow[T]) empty() bool { return f.requests.len() == 0 && len(f.heap) == 0 }
 
 // leaf returns the client to serve next.
@@ -94,7 +94,7 @@ func (f *flow[T]) charge(cost uint64) {
 	}
 }
 
-// ahead reports whether a child that is not in the heap would be served first. Pass nil for an unknown child.
+// ahead reports whether a child that is not waiting would be served first if it made a request now. Pass nil for a new child.
 func (f *flow[T]) ahead(child *flow[T]) bool {
 	if len(f.heap) == 0 {
 		return true
@@ -111,8 +111,8 @@ func (f *flow[T]) before(g *flow[T]) bool {
 	return f.start < g.start || f.start == g.start && f.since < g.since
 }
 
-// leave removes a child from the heap. When the heap becomes empty, the time advances to the latest finish, so that past costs no
-// longer count.
+// leave removes a child from the heap. When the heap becomes empty, the virtual time advances to the latest finish time, so that past costs
+// no longer count.
 func (f *flow[T]) leave(child *flow[T]) {
 	last := len(f.heap) - 1
 	index := child.index

@@ -2,11 +2,11 @@ package fair
 
 import "sync"
 
-// maxIdle is how many clients without requests are remembered.
+// maxIdle is how many clients without requests a Queue remembers, with the costs that they were charged.
 const maxIdle = 4096
 
-// Queue serves first the client that has been served least. The requests of one client are first in, first out. Its memory is bounded
-// by the waiting requests and a few hundred bytes for each of maxIdle clients.
+// Queue serves first the client that has been served least. The requests of one client are first in, first out. It uses memory for the
+// waiting requests, and a few hundred bytes for each of at most maxIdle idle clients.
 //
 // It is not safe for concurrent use.
 type Queue[T any] struct {
@@ -71,7 +71,7 @@ func (q *Queue[T]) advance() *flow[T] {
 	return f
 }
 
-// Ahead reports whether a request of this client would be next if it came now.
+// Ahead reports whether a request of this client would be served next if it were pushed now.
 func (q *Queue[T]) Ahead(key Key) bool {
 	if q.count == 0 {
 		return true
@@ -115,7 +115,7 @@ func (q *Queue[T]) Remove(key Key, matches func(*T) bool) (value T, ok bool) {
 	return value, true
 }
 
-// client returns the client's flow, which it creates if necessary.
+// client returns the client's node in the scheduler's tree, and creates it if necessary.
 func (q *Queue[T]) client(key Key) *flow[T] {
 	if q.recent != nil && q.recent.key == key {
 		return q.recent
@@ -132,8 +132,8 @@ func (q *Queue[T]) client(key Key) *flow[T] {
 	return f
 }
 
-// dropIdle forgets all clients without requests. It advances the virtual time past their last requests, so that a forgotten client that
-// returns is served no earlier than if it had been remembered.
+// dropIdle forgets all clients without requests. It advances the virtual time (see flow) past their last requests, so that a forgotten
+// client that returns is served no earlier than if it had been remembered.
 func (q *Queue[T]) dropIdle() {
 	for _, level := range [...]map[Key]*flow[T]{q.clients, q.addresses, q.users} {
 		for key, f := range level {

@@ -12,12 +12,12 @@ type Semaphore struct {
 	waiting *Queue[chan struct{}] // a waiter's channel is closed when its request is granted; guarded by mu
 }
 
-// NewSemaphore returns a semaphore of the given size. After a pause, a client may acquire the amount credit before others go first.
+// NewSemaphore returns a semaphore of the given size. A client that was idle may acquire up to credit units ahead of busier clients.
 func NewSemaphore(size, credit int64) *Semaphore {
 	return &Semaphore{free: size, waiting: NewQueue[chan struct{}](credit)}
 }
 
-// TryAcquire acquires n if that is possible without waiting and without passing an earlier waiter, and reports whether it did.
+// TryAcquire acquires n units if they are free and no waiter has priority over this client, and reports whether it did.
 func (s *Semaphore) TryAcquire(key Key, n int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,11 +31,11 @@ func (s *Semaphore) take(key Key, n int64) bool {
 	}
 	s.free -= n
 	s.waiting.Charge(key, n)
-	s.grant() // the next waiter may want less
+	s.grant() // the charge may have put another waiter first, whose request is small enough
 	return true
 }
 
-// Acquire acquires n, which must not exceed the size, or returns ctx's error.
+// Acquire acquires n units, or returns ctx's error. The amount must not exceed the semaphore's size.
 func (s *Semaphore) Acquire(ctx context.Context, key Key, n int64) error {
 	s.mu.Lock()
 	if s.take(key, n) {
@@ -53,7 +53,7 @@ func (s *Semaphore) Acquire(ctx context.Context, key Key, n int64) error {
 	}
 }
 
-// giveUp withdraws a request, and releases it if it was granted meanwhile.
+// giveUp withdraws a request. If the request was granted meanwhile, it releases the units again.
 func (s *Semaphore) giveUp(ctx context.Context, key Key, n int64, granted chan struct{}) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,14 +6,14 @@ import (
 )
 
 // Turns limits how many goroutines work at a time, and picks the next one fairly. A turn is the right to work. A goroutine with little work
-// does not queue behind all the busy ones, as it would in Go's scheduler. While turns are free, taking and ending one costs a few atomic
-// operations.
+// does not queue behind all the busy ones, as it would in Go's scheduler. While turns are free, taking and ending one costs only a few
+// atomic operations.
 //
 // It is safe for concurrent use.
 type Turns struct {
-	length int64        // work after which a turn should end if others wait
+	length int64        // amount of work (see Turn.Spend) after which a turn should end if other goroutines wait
 	free   atomic.Int64 // free turns
-	wanted atomic.Int64 // goroutines that wait or are about to; changed with mu held
+	wanted atomic.Int64 // number of goroutines that wait or are about to wait; changed with mu held
 
 	mu      sync.Mutex
 	waiting *Queue[chan struct{}] // one channel of capacity 1 for each waiting goroutine; guarded by mu
@@ -27,7 +27,7 @@ func NewTurns(n int, length int64) *Turns {
 	return t
 }
 
-// Turn returns a client's turn, not taken yet.
+// Turn returns the handle with which a client takes and ends its turns. The turn is not taken yet.
 func (t *Turns) Turn(who Key) Turn { return Turn{of: t, who: who} }
 
 // Waits returns how often a goroutine had to wait.
@@ -101,10 +101,10 @@ func (t *Turn) wait() {
 	<-t.ready
 }
 
-// Spend adds work done in the turn.
+// Spend records an amount of work done in this turn, in the same unit as the length given to NewTurns.
 func (t *Turn) Spend(work int) { t.work += int64(work) }
 
-// Due reports whether the turn has reached its length while others wait. If nobody waits, the work is reset to 0.
+// Due reports whether the turn should end: it has done its amount of work, and other goroutines wait. If none waits, the count restarts.
 func (t *Turn) Due() bool {
 	if !t.taken || t.work < t.of.length {
 		return false

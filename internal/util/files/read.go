@@ -47,7 +47,7 @@ func (l SizeLimit) ReadBytes(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.ReadAll(path, f) // devices and pipes report no size
+	return l.ReadAll(path, f) // limit the read too, since devices and pipes report no size
 }
 
 // ReadAll reads a stream to its end. The name is used only in errors.

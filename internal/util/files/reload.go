@@ -9,20 +9,20 @@ import (
 	"go.uber.org/zap"
 )
 
-// ConfigFile is a configuration file that is reloaded when it changes. While the file is unreadable, is invalid or has become empty,
-// its last content stays in force.
+// ConfigFile is a configuration file that is reloaded when it changes. While the file is unreadable, is invalid or has become empty, its
+// last valid content stays in effect.
 type ConfigFile struct {
 	*Watched
 	// AllowEmpty accepts a file that has become empty, once it has stayed empty for emptyPolls polls or when a reload is forced.
 	AllowEmpty bool
 
 	limit     SizeLimit
-	apply     func(data []byte) error // parses the content and puts it in force
+	apply     func(data []byte) error // parses the content and puts it into effect
 	nonEmpty  bool                    // the file was not empty when it was last read
-	pollsLeft int                     // polls that must still find the file unchanged before it is accepted as empty; 0: not waiting
+	pollsLeft int                     // number of polls for which an emptied file must still stay unchanged to be accepted; 0: not waiting
 }
 
-// emptyPolls is how many polls a file must stay empty for AllowEmpty. A tool that rewrites a file empties it for a moment.
+// emptyPolls is how many polls a file must stay empty before AllowEmpty accepts it, since tools empty a file briefly when they rewrite it.
 const emptyPolls = 3
 
 // errEmptied reports a file that became empty, perhaps because of a full disk or an editor that has not finished. Applying an empty file by

@@ -45,7 +45,7 @@ func (f *Watched) Poll() (changed bool, err error) {
 		!before.ModTime().Equal(now.ModTime()) || before.Size() != now.Size(), nil
 }
 
-// warnIfReplaced logs once that a mounted file was replaced on the host. The container then sees the old file for ever.
+// warnIfReplaced logs once that a file mounted into a container was replaced on the host. The container keeps seeing the old file.
 func (f *Watched) warnIfReplaced() {
 	lost := unlinked(f.seen)
 	if lost && !f.warned && f.Log != nil {

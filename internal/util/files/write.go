@@ -17,7 +17,7 @@ type File struct {
 	Mode fs.FileMode
 }
 
-// Write writes one file atomically, and replaces an existing one. A reader, or a crash, finds either the old content or the new.
+// Write writes one file atomically, and replaces an existing one. Readers see either the old content or the new, even after a crash.
 func Write(f File) error { return WriteAll([]File{f}, true) }
 
 // WriteStream atomically replaces the file at path with the output of the given function. If that function fails, the old file stays.
@@ -73,7 +73,7 @@ type pending struct {
 	committed bool
 }
 
-// prepare writes the new content beside the file.
+// prepare writes the new content to a temporary file in the same directory.
 func prepare(path string, mode fs.FileMode, write func(to io.Writer) error) (*pending, error) {
 	temp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {

@@ -1,5 +1,4 @@
-// Package histogram counts durations in histograms with fixed buckets, so that those of different nodes and times can be added and
-// subtracted.
+// Package histogram counts durations. All histograms have the same buckets, so they can be added across nodes and subtracted across time.
 package histogram
 
 import (
@@ -99,8 +98,8 @@ func (m *Recorder) Read() Histogram {
 // Batch returns an empty batch. The caller must flush it.
 func (m *Recorder) Batch() Batch { return Batch{recorder: m} }
 
-// Batch counts durations on one goroutine. Messages that are handled together have waited about equally long, so they mostly fall into the
-// same bucket, and need neither a search nor an atomic operation.
+// Batch counts durations on one goroutine. Consecutive durations, such as the latencies of messages that are handled together, mostly fall
+// into the same bucket. Counting them then needs neither a search nor an atomic operation.
 type Batch struct {
 	recorder *Recorder
 	bucket   int

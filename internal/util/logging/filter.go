@@ -7,7 +7,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// off is above every entry's level.
+// off is a level higher than that of any log entry, so it turns logging off.
 const off = zapcore.FatalLevel + 1
 
 var levels = map[string]zapcore.Level{
@@ -21,12 +21,12 @@ var levels = map[string]zapcore.Level{
 
 // Filter holds the lowest level that is logged for each target. A target names a part of the program, such as foxmq::gossip.
 type Filter struct {
-	level   zapcore.Level // for targets without a directive
+	level   zapcore.Level // the level for targets that are not listed in the field targets
 	targets []directive
 }
 
 type directive struct {
-	target string // the directive also applies to all targets below this one
+	target string // the level also applies to nested targets, such as foxmq::mqtt::broker for foxmq::mqtt
 	level  zapcore.Level
 }
 
@@ -55,7 +55,7 @@ func ParseFilter(s string) (Filter, error) {
 	return f, nil
 }
 
-// add parses one part of a list.
+// add parses one comma-separated part of a filter.
 func (f *Filter) add(part string) error {
 	part = strings.TrimSpace(part)
 	name, levelName, both := strings.Cut(part, "=")
@@ -102,7 +102,7 @@ func (f *Filter) allows(target string, level zapcore.Level) bool {
 	return level >= least
 }
 
-// within reports whether target is parent or below it.
+// within reports whether target equals parent or is nested in it.
 func within(target, parent string) bool {
 	rest, ok := strings.CutPrefix(target, parent)
 	return ok && (rest == "" || strings.HasPrefix(rest, "::"))

@@ -104,7 +104,7 @@ func (p paint) appendFields(dst []byte, before, between string, fields []zapcore
 	return dst
 }
 
-// values returns a field as names and values. A field that adds an object becomes one pair.
+// values returns a field as pairs of name and text. A field that holds an object becomes one pair.
 func values(f zapcore.Field) [][2]string {
 	if f.Type == zapcore.SkipType {
 		return nil
@@ -129,8 +129,7 @@ func word(s string) string {
 	return printable(s)
 }
 
-// printable quotes a text with control characters, so that a client's name can neither forge a log line nor control the
-// terminal.
+// printable quotes a text with control characters, so that a client's name can neither forge a log line nor control the terminal.
 func printable(s string) string {
 	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar }) {
 		return strconv.Quote(s)

@@ -37,7 +37,7 @@ type budgets struct {
 
 type budget struct {
 	rate    *rate.Limiter
-	leftOut int // dropped since the last one written
+	leftOut int // number of messages dropped since the last one was written
 }
 
 func (l *limited) With(fields []zapcore.Field) zapcore.Core {

@@ -16,8 +16,7 @@ import (
 const (
 	// ShortestSecret is the minimum length in bytes of a secret that the function Without hides. Shorter ones occur in any text by chance.
 	ShortestSecret = 6
-	// ShortestToken is the minimum length of a secret for which Alias shows a digest. A shorter secret could be guessed from its
-	// digest.
+	// ShortestToken is the minimum length of a secret for which Alias shows a digest. A shorter secret could be guessed from its digest.
 	ShortestToken = 16
 
 	blank       = "***"
@@ -25,16 +24,16 @@ const (
 )
 
 var (
-	// webToken matches a JWT, even a truncated one. Its parts are JSON objects in base64, which begin with ey or ew. The shortest header,
-	// {"alg":"none"}, has 19 characters.
+	// webToken matches a JWT, even a truncated one. A JWT's header and payload are JSON objects in base64, so they begin with ey or ew. The
+	// shortest header, {"alg":"none"}, has 19 characters in base64.
 	webToken = regexp.MustCompile(`eyJ[\w=-]{16,}\.[\w.=-]*|e[wy][\w=-]{14,}\.e[wy][\w.=-]*`)
-	// wholeWebToken is stricter, so that it does not match a name such as gateway-0123456789abcdef.ewr1.
+	// wholeWebToken matches only a JWT with a complete header and payload, and so not a name such as gateway-0123456789abcdef.ewr1.
 	wholeWebToken = regexp.MustCompile(`e(?:yJ|yA|wo|w0)[\w=-]{16,}\.e[wy3][\w=-]+\.`)
 	// labelled has patterns for a secret that follows a label, such as "password=". The first group is the label.
 	labelled = []*regexp.Regexp{
 		regexp.MustCompile(`(://[^\s/:@"]*:)[^\s/"]*(@)`),
 		regexp.MustCompile(`(?i)([?&][\w.-]*(?:token|key|secret|password|passwd|pwd|sig|signature|auth)=)[^\s&"]+`),
-		regexp.MustCompile(`(?i)(\b(?:password|pwd)=)[^\s&;"]+`), // in a DSN
+		regexp.MustCompile(`(?i)(\b(?:password|pwd)=)[^\s&;"]+`), // in a database connection string
 		regexp.MustCompile(`((?:Bearer|Basic) )[\w.~+/=-]{16,}`),
 	}
 )

@@ -9,16 +9,16 @@ import (
 // Batch computes the SHA-256 of many short messages. The zero value is empty. It is not safe for concurrent use.
 //
 // Each round of SHA-256 waits for the one before it, so a single message leaves half of a processor's SHA unit idle. On amd64 a Batch
-// hashes two messages at a time. Elsewhere, with the build tag purego and in FIPS mode it calls crypto/sha256.
+// therefore hashes two messages at a time. On other processors, with the build tag purego, or in FIPS mode it calls crypto/sha256.
 type Batch struct {
-	// Buffer holds the messages. Append one and call End. Its bytes may be changed until Sum.
+	// Buffer holds the messages. To add a message, append its bytes and call End. The bytes may be changed until Sum is called.
 	Buffer []byte
 
 	messages []message
 	next     int // where the next message begins
 }
 
-// message is a part of the Buffer. Its padding follows.
+// message is the location of one message in the Buffer. The message's SHA-256 padding follows it there.
 type message struct{ start, size int }
 
 // blocks returns the number of SHA-256 blocks in the message with its padding, which is a 1 bit, zeros and the size in 8 bytes (FIPS 180-4,

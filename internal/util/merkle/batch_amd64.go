@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/cpu"
 )
 
-// paired reports whether sumTwo may be used. AVX2 is checked first because it guarantees the CPUID leaf that hasSHA reads.
+// paired reports whether sumTwo may be used. AVX2 is checked first, since every processor with AVX2 answers the CPUID query of hasSHA.
 var paired = cpu.X86.HasAVX2 && hasSHA() && !fips140.Enabled()
 
 // sum hashes each message together with the next message that has the same number of blocks.

@@ -12,7 +12,7 @@ import (
 // Hash is the hash of a leaf or a subtree.
 type Hash = [sha256.Size]byte
 
-// The first hashed byte tells leaves from inner nodes.
+// These prefixes are hashed before the data, so that a leaf cannot be mistaken for an inner node.
 const (
 	LeafPrefix = 0
 	nodePrefix = 1
@@ -24,8 +24,8 @@ func parent(left, right *Hash) Hash {
 	return sha256.Sum256(b[:])
 }
 
-// Edge is the right edge of a tree, which is enough to add leaves and to compute the root. The zero value is the empty tree.
-// Edges may be copied and compared.
+// Edge is the right edge of a tree: the hashes of its largest full subtrees, called peaks. They are enough to add leaves and to compute the
+// root. The zero value is the empty tree. Edges may be copied and compared.
 type Edge struct {
 	Size  uint64   // number of leaves
 	peaks [64]Hash // peaks[h] is the hash of the full subtree of height h if bit h of Size is set, else zero
@@ -51,8 +51,7 @@ func (e *Edge) Add(leaf Hash, completed func(Node, Hash)) {
 	e.Size++
 }
 
-// AddAll appends leaves, and uses their slice as scratch space. It hashes the inner nodes of each height together in b, which must be
-// empty.
+// AddAll appends leaves, and overwrites their slice. It hashes the inner nodes of each height together in b, which must be empty.
 func (e *Edge) AddAll(leaves []Hash, b *Batch) {
 	join := func(left, right *Hash) {
 		b.Buffer = append(append(append(b.Buffer, nodePrefix), left[:]...), right[:]...)
@@ -95,7 +94,7 @@ func (e *Edge) Root() Hash {
 	return root
 }
 
-// Append appends the encoding: the size in eight bytes, and the peaks from the lowest on.
+// Append appends the edge's encoding: the size in eight bytes, and then the peaks, the lowest first.
 func (e *Edge) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, e.Size)
 	for rest := e.Size; rest > 0; rest &= rest - 1 {
@@ -122,7 +121,7 @@ func (e *Edge) Decode(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Within returns the edge of an earlier tree with at most size leaves. It drops the lowest peaks until the tree is small enough.
+// Within returns an earlier edge of this tree, with at most size leaves. It drops the lowest peaks until the tree is small enough.
 func (e *Edge) Within(size uint64) Edge {
 	earlier := *e
 	for earlier.Size > size {

@@ -36,8 +36,8 @@ func (b *Backoff) SkipToMax() { b.step = b.Max }
 // AtMax reports whether the next pause is the longest.
 func (b *Backoff) AtMax() bool { return max(b.step, b.Min) >= b.Max }
 
-// Meter measures how far a caller is ahead of a rate, by the generic cell rate algorithm (ITU-T I.371, annex A). Unlike a
-// rate.Limiter it takes 8 bytes, has a usable zero value, and accepts costs that are only known afterwards or exceed any burst.
+// Meter measures how far a caller is ahead of a rate, by the generic cell rate algorithm (ITU-T I.371, annex A). Unlike a rate.Limiter it
+// takes 8 bytes, has a usable zero value, and accepts a cost of any size, even after the action is done.
 //
 // Times are nanoseconds on one clock, and must not be negative.
 type Meter struct {
@@ -50,7 +50,7 @@ func (m *Meter) Spend(now int64, cost time.Duration) time.Duration {
 	return m.Debt(now)
 }
 
-// Debt returns how long the caller must wait to be back within the rate. To allow a burst, subtract its duration from the result.
+// Debt returns how long the caller must wait to be back within the rate. To allow bursts, subtract a burst's cost from the result.
 func (m *Meter) Debt(now int64) time.Duration { return time.Duration(max(0, m.due-now)) }
 
 // Signal wakes one goroutine. Raising it several times before it is received has the same effect as raising it once.

@@ -1,5 +1,5 @@
-// Package share has the rule by which users share a bounded pool: the more a user holds, the more it must leave free
-// (docs/decisions/0012-shares.md).
+// Package share has the rule by which users share a limited resource, called a pool: the more of it a user holds, the more that user must
+// leave free for others (docs/decisions/0012-shares.md).
 //
 // The rule needs no list of users, only the pool's total and what the requesting user holds. It uses integers alone, so all nodes
 // decide alike. The caller tracks what each user holds.
@@ -7,8 +7,8 @@ package share
 
 import "math/bits"
 
-// maxSlices limits the number of equal parts (slices) that a pool's reserve is divided into. With more, a slice would be too small to be of
-// use to a second user who needs much of the pool.
+// maxSlices limits the number of equal parts (slices) that a pool's reserve is divided into. With more, one slice would be too small to
+// help a second heavy user.
 const maxSlices = 17
 
 // Pool is the state of a pool, in any unit.
@@ -34,8 +34,9 @@ func (p Pool) AdmitsOperator(held, wants int64) bool {
 	return p.Plenty(wants) || p.leavesReserve(held, wants, 1)
 }
 
-// leavesReserve reports whether enough of the reserve stays free. The reserve is divided into equal slices. A user may use one slice for
-// each time that its amount could double and still fit into the pool, but never the last slice.
+// leavesReserve reports whether enough of the reserve stays free after the request. The reserve is divided into equal slices. A user with
+// up to half of the pool may use one slice, with up to a quarter two, with up to an eighth three, and so on, but never the last slice. The
+// argument extra allows that many slices more.
 func (p Pool) leavesReserve(held, wants, extra int64) bool {
 	if p.Used+wants > p.Size {
 		return false

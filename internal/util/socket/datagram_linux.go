@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// datagram is what one read of a UDP socket returns.
+// datagram holds the data, control messages and remote address of one read or write on a UDP socket.
 type datagram struct {
 	Data, Control []byte
 	Addr          netip.AddrPort

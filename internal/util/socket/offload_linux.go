@@ -38,11 +38,11 @@ func Offload(conn net.PacketConn) net.PacketConn {
 	return o
 }
 
-// offloaded is a socket that splits what the kernel has joined. One goroutine reads it.
+// offloaded is a socket that splits the datagrams that the kernel has joined. Only one goroutine may read it.
 type offloaded struct {
 	*net.UDPConn
 	raw     syscall.RawConn
-	receive func(fd uintptr) bool // tryReceive, bound once so that a read does not allocate
+	receive func(fd uintptr) bool // the method tryReceive, stored here so that a read does not allocate a closure
 	err     error                 // result of the last tryReceive
 	reads   [batchSize]datagram
 	sender  *net.UDPAddr // sender of left[0]

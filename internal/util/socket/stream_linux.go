@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// large is the size in bytes from which a write uses an ordinary system call.
+// large is the size in bytes at or above which a write uses an ordinary system call instead of a raw one (see the package comment).
 const large = 4 << 10
 
 // Read calls read(2).

@@ -42,7 +42,7 @@ func (d *decoder) store(n *node, v reflect.Value) error {
 		return d.storeMap(n, v)
 	case kind == reflect.Slice && n.isArray():
 		return d.storeSlice(n.children, v)
-	case kind == reflect.Slice && n.kind == unstable.Table: // [a] is taken for a single [[a]]
+	case kind == reflect.Slice && n.kind == unstable.Table: // a table [a] is accepted as an array [[a]] with one element
 		return d.storeSlice([]*node{n}, v)
 	case n.kind == unstable.ArrayTable:
 		return d.fail(n, fmt.Errorf("cannot store an array table in a %s", kind))
@@ -54,7 +54,7 @@ func (d *decoder) store(n *node, v reflect.Value) error {
 	return d.wrongType(n, "array")
 }
 
-// storeSingle stores a single value. It lets go-toml convert everything but plain strings, by passing it a document with one key.
+// storeSingle stores a value that is neither a table nor an array. Except for strings, go-toml converts it, from a document with one key.
 func (d *decoder) storeSingle(n *node, v reflect.Value) error {
 	if n.kind == unstable.String && v.Kind() == reflect.String {
 		v.SetString(string(n.text))
@@ -103,7 +103,7 @@ func (d *decoder) storeMap(table *node, v reflect.Value) error {
 	for _, n := range table.children {
 		key.SetString(n.name)
 		value.SetZero()
-		if earlier := v.MapIndex(key); earlier.IsValid() { // [users.a] and [Users.a] fill one value
+		if earlier := v.MapIndex(key); earlier.IsValid() { // field names ignore case, so [users.a] and [Users.a] fill one value
 			value.Set(earlier)
 		}
 		if err := d.store(n, value); err != nil {
@@ -124,7 +124,7 @@ func (d *decoder) storeStruct(table *node, v reflect.Value) error {
 		}
 		field := v.FieldByIndex(index)
 		if field.Kind() == reflect.Map && n.kind == unstable.Table && len(n.children) == 0 {
-			continue // a header without keys leaves a map nil
+			continue // a table without keys leaves the map nil
 		}
 		if err := d.store(n, field); err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 )
 
-// longestPath limits the length of a path whose keys Lines returns. Each key below a longer path would repeat the path, and waste memory.
+// longestPath is the longest path whose nested keys Lines returns. Each such key repeats the path, so longer paths would waste memory.
 const longestPath = 1024
 
 // Lines returns the line of each key of a document by its path: "auth.allow-anonymous-login", "addresses[1].addr". For an invalid document

@@ -1,7 +1,7 @@
 // Package tomlfile reads TOML files strictly: unknown keys are errors, and every error names file and line.
 //
-// The time is linear in the size of a file. go-toml's decoder compares each key with all earlier ones, so this package uses only its
-// parser and its conversion of single values, and has its own tree (tree.go) and decoder (decode.go).
+// Decoding takes time linear in the size of a file. go-toml's decoder compares each key with all earlier ones, so this package uses only
+// its parser and its conversion of single values, and has its own tree (tree.go) and decoder (decode.go).
 package tomlfile
 
 import (

@@ -28,9 +28,9 @@ type node struct {
 type origin uint8
 
 const (
-	ownHeader    origin = iota // [a], or an element of [[a]]
-	longerHeader               // a in [a.b]
-	dottedKey                  // a in a.b = 1
+	ownHeader    origin = iota // by its own header: [a], or an element of [[a]]
+	longerHeader               // implicitly, as the table a in the header [a.b]
+	dottedKey                  // implicitly, as the table a in the line a.b = 1
 )
 
 // builder makes the tree of a document from the parser's expressions, and enforces that nothing is defined twice.
@@ -80,7 +80,7 @@ var errNoBreakSpace = errors.New("there is a non-breaking space; write an ordina
 
 var errDepth = fmt.Errorf("tables and arrays are nested more than %d levels deep", maxDepth)
 
-// advance counts the lines up to the start of a range. The parser gives no range for arrays.
+// advance moves b.offset and b.line forward to the start of a range. The parser reports no range for an array, so an array moves nothing.
 func (b *builder) advance(to unstable.Range) {
 	if offset := int(to.Offset); offset > b.offset {
 		b.line += bytes.Count(b.parser.Data()[b.offset:offset], []byte{'\n'})
@@ -88,7 +88,7 @@ func (b *builder) advance(to unstable.Range) {
 	}
 }
 
-// add adds a table without a name to a node.
+// add appends a new, unnamed table to the children of a node.
 func (b *builder) add(parent *node) *node {
 	n := &node{parent: parent, kind: unstable.Table, depth: parent.depth + 1, line: b.line}
 	parent.children = append(parent.children, n)
@@ -164,7 +164,7 @@ func (b *builder) keyValue(n *node, e *unstable.Node) error {
 	return b.value(n, e.Value())
 }
 
-// value fills a new node.
+// value stores a parsed value, with its elements, in the new node n.
 func (b *builder) value(n *node, v *unstable.Node) (err error) {
 	if n.depth > maxDepth {
 		return errDepth
