@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// A segment is sealed (closed for appending) at maxSegment bytes, or at 1/segmentsPerLimit of Config.Size or Config.Age.
+	// A segment is sealed (closed for appending) when it reaches maxSegment bytes, or the fraction 1/segmentsPerLimit of Config.Size or Age.
 	maxSegment       = 1 << 20
 	segmentsPerLimit = 16
 	// maxUnsaved is how many bytes of sealed segments may wait to be written to the disk.
@@ -44,9 +44,9 @@ func (s *Store) Resume(m *replica.Machine) {
 	s.advance(m, s.cfg.Held(m))
 }
 
-// dropIfOtherStream removes all segments before an index if the Merkle tree over their entries does not end in the given edge (the hashes
-// along the tree's right side). That happens when the cluster was restored to an earlier state and has used the same indexes again. The
-// caller holds s.disk.
+// dropIfOtherStream removes all segments before an index if they belong to a different stream. It detects that by hashing them: the result
+// must be the given edge of the Merkle tree (the hashes along its right side). Streams differ when the cluster was restored to an earlier
+// state and has used the same indexes again. The caller holds s.disk.
 func (s *Store) dropIfOtherStream(index uint64, edge merkle.Edge) {
 	s.mu.Lock()
 	i := s.search(index - 1)
@@ -117,14 +117,14 @@ func (s *Store) begin(g *segment) {
 	s.open, s.segments = g, append(s.segments, g)
 }
 
-// rotate begins a new segment without waiting for a transaction. The caller holds mu.
+// rotate seals the open segment and opens a new one, without waiting for a transaction. The caller holds mu.
 func (s *Store) rotate() {
 	g := s.open
-	edge, _ := g.tree(g.last+1, nil) // cannot fail: the data has not been read from a disk
+	edge, _ := g.tree(g.last+1, nil) // cannot fail: the data was built in memory, so it is well-formed
 	s.begin(newSegment(g.last+1, g.until, g.inTree(), &edge))
 }
 
-// seal passes the open segment to Run for writing. If maxUnsaved is reached, the segment is dropped instead. The caller holds mu.
+// seal queues the open segment for Run to write. If maxUnsaved bytes are queued, it discards the segment instead. The caller holds mu.
 func (s *Store) seal() {
 	g := s.open
 	if g == nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// An erasure is stored as a key in the replicated state. So it also reaches nodes that are down, and a member cannot falsely claim that a
-// message was erased.
+// An erasure, an operator's request to delete a payload, is stored as a key in the replicated state. So nodes that were down learn of it
+// later, and a member cannot falsely claim that a message was erased.
 const (
 	erasureSpace = "erased/"
 	erasureKey   = erasureSpace + "%d.%d"
@@ -22,8 +22,7 @@ func Erasure(p MessageID) *replica.Put {
 	return &replica.Put{Key: fmt.Sprintf(erasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
 }
 
-// noteErasure checks whether a key-value pair of the state is an erasure, and if so schedules the removal of the payload from the disk,
-// which Run does.
+// noteErasure checks whether a key-value pair of the state is an erasure. If so, it asks Run to remove the payload from the disk.
 func (s *Store) noteErasure(e *replica.KeyValue) {
 	if !strings.HasPrefix(e.Key, erasureSpace) || len(e.Value) == 0 {
 		return
@@ -57,7 +56,7 @@ func (s *Store) Erased(p MessageID) bool {
 	return s.erased[p]
 }
 
-// redact applies the erasures to an entry, and reports whether that changed it.
+// redact removes the payloads of an entry's erased messages, and reports whether that changed the entry.
 func (s *Store) redact(index uint64, e *leaf.Entry) (changed bool) {
 	for i := range e.Items {
 		if item := &e.Items[i]; item.Kind == leaf.Message && !item.Erased && s.Erased(MessageID{index, item.Number}) {
@@ -84,7 +83,7 @@ func (s *Store) erase() {
 		due = slices.DeleteFunc(due, func(index uint64) bool { return index >= done.First && index <= done.Last })
 		s.work.Raise()
 	} else {
-		due = append(due[1:], due[0]) // a file that cannot be read must not hold up the others
+		due = append(due[1:], due[0]) // retry this index last, so that an unreadable file does not block the other erasures
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,7 +18,7 @@ const exportWait = 10 * time.Second
 // Export is the part of a history that goes into a backup (docs/disk.md).
 type Export struct {
 	store *Store
-	all   *Settings // nil if only the bridges' backlog is exported
+	all   *Settings // the history's settings if the whole history is exported; nil if only the bridges' backlog is
 }
 
 // Export begins an export of the bridges' backlog (the entries that they have yet to send) or, if the argument all is not nil, of the whole
@@ -39,8 +39,8 @@ func (x *Export) Empty() bool {
 // Holds reports whether the store keeps a backlog for bridges.
 func (s *Store) Holds() bool { return s.held.Load() > 0 }
 
-// Write writes the settings, and then the segments up to the state machine's index from the newest to the oldest. It leaves out what
-// this node lacks or cannot prove.
+// Write writes the settings, and then the segments up to the state machine's index, from the newest to the oldest. It leaves out entries
+// that this node lacks or cannot verify against the state machine's Merkle tree.
 func (x *Export) Write(ctx context.Context, w *codec.BlockWriter, m *replica.Machine) error {
 	from := m.Bridges().Held
 	if x.all != nil {
@@ -74,7 +74,7 @@ func (x *Export) Write(ctx context.Context, w *codec.BlockWriter, m *replica.Mac
 	return w.End()
 }
 
-// serves reports whether subscribers or the state machine's bridges can still get a message.
+// serves reports whether a message's payload is kept: for subscribers, or for a bridge that has yet to send it.
 func (s *Store) serves(m *replica.Machine, p MessageID, name string) bool {
 	return !s.LeavesOut(name) || p.Index >= m.Bridges().Held && m.Bridged(name)
 }
@@ -89,7 +89,8 @@ func (s *Store) lastBefore(index uint64) uint64 {
 	return 0
 }
 
-// Outline collects the few records of a state that are needed to export or restore its history. The zero value is ready for use.
+// Outline collects the few stored key-value pairs (records) of a replicated state that are needed to export or restore its history. The
+// zero value is ready for use.
 type Outline struct{ records [][2][]byte }
 
 // Add is called with each record of the state, and keeps the needed ones.

@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// A segment's file contains the segment's data and a checksum, and is always written as a whole. The file name contains the indexes and
-// times, so that a starting node need not read the file.
+// A segment's file contains the segment's data and a checksum, and is always written as a whole. The file name contains the segment's range
+// of indexes and times, so that a starting node need not read the file.
 const (
 	nameFormat   = "%020d-%020d-%d-%d.seg"
 	checksumSize = 4
@@ -33,13 +33,13 @@ func (g *segment) checksum() uint32 {
 	return crc32.Update(crc32.Checksum([]byte(g.name()), castagnoli), castagnoli, g.data)
 }
 
-// onDisk returns the space that a file takes.
+// onDisk returns the disk space that a file of the given size takes.
 func onDisk(bytes int64) int64 {
 	const block = 4096
 	return (bytes + block - 1) / block * block
 }
 
-// scan lists the segment files. It removes what a crash left behind: temporary files, and the shorter of two versions of a segment.
+// scan lists the segment files. It removes the leftovers of a crash: temporary files, and the shorter of two versions of a segment.
 func (s *Store) scan() {
 	files, err := os.ReadDir(s.cfg.Dir)
 	if unlessMissing(err) != nil {
@@ -63,8 +63,7 @@ func (s *Store) scan() {
 	slices.Reverse(s.segments)
 }
 
-// write writes the file of a segment that no other goroutine uses, and removes the segment's previous file. The caller holds the mutex
-// s.disk.
+// write writes a segment's file, and removes its previous file. No other goroutine may use g. The caller holds the mutex s.disk.
 func (s *Store) write(g *segment) error {
 	err := os.MkdirAll(s.cfg.Dir, 0o700)
 	if err == nil {
@@ -169,9 +168,9 @@ func (s *Store) count(counter *uint64, n uint64) {
 
 const settingsFile = "settings.json"
 
-// Settings are the operator's settings for a history. They are saved, so that a start without them does not delete the history.
+// Settings are the operator's settings for a history. They are saved, so that starting a node without them does not delete the history.
 type Settings struct {
-	Keep   string   `json:"keep-stream"` // empty: nothing is kept
+	Keep   string   `json:"keep-stream"` // how much of the stream to keep; empty: nothing
 	Except []string `json:"keep-stream-except"`
 }
 

@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// gapWait is how long readers wait for a gap while some member does not answer.
+	// gapWait is how long readers wait for missing entries while a member that might have them does not answer.
 	gapWait = 20 * time.Second
-	// retryUnavailable is the pause before the members are asked again for a gap that none of them could fill.
+	// retryUnavailable is the pause before the members are asked again for entries that none of them could supply.
 	retryUnavailable = 15 * time.Second
 )
 
 // Filler fetches the segments that a Store lacks from the other members, and answers their requests.
 //
-// A gap is filled from its newest index backwards. This node's own state gives the Merkle tree's edge (the hashes along its right side)
-// after the gap. If hashing a fetched segment results in that edge, its entries and the edge before it are proven. That earlier edge then
-// proves the next older segment.
+// A gap, a range of missing indexes, is filled from its newest index backwards. This node already knows the Merkle tree's edge (the hashes
+// along its right side) after the gap. If hashing a fetched segment results in that edge, the segment's entries and the edge before it are
+// correct. That earlier edge is then used to verify the next older segment.
 type Filler struct {
 	store    *Store
 	members  *rpc.Members
@@ -104,7 +104,7 @@ func (f *Filler) Run(ctx context.Context) {
 	}
 }
 
-var errNobody = errors.New("no member has it")
+var errNobody = errors.New("no member has the entries")
 
 // postpone records a failed attempt to fill the gap before a segment, and sets the time of the next attempt.
 func (s *Store) postpone(gap Range, g *segment, err error) {
@@ -127,7 +127,7 @@ func (s *Store) postpone(gap Range, g *segment, err error) {
 // fill fetches the newest segment of a gap. The argument above is the segment that follows the gap.
 func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 	if err := f.store.read(above); err != nil {
-		_, _ = f.store.load(above.first) // load removes the segment if it is damaged
+		_, _ = f.store.load(above.first) // called only for its side effect: load removes the segment if it is damaged
 		return err
 	}
 	edge, err := above.tree(above.first, nil)
@@ -167,7 +167,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 func (f *Filler) peers() []int {
 	peers := slices.DeleteFunc(slices.Clone(f.members.Numbers()), func(n int) bool { return n == f.members.Self() })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(16) > 0 { // sometimes keep the random order: a faulty source may be slow
+	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(16) > 0 { // sometimes keep the random order, or a slow member would stay first
 		peers[0], peers[i] = peers[i], peers[0]
 	}
 	return peers
@@ -193,7 +193,7 @@ func (s *Store) addFetched(g *segment) error {
 	s.mu.Unlock()
 	if s.trim(); !s.save(g) {
 		s.drop(g)
-		return errors.New("cannot write it")
+		return errors.New("cannot write the fetched entries")
 	}
 	return nil
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-var errWithheld = errors.New("it lacks payloads that this node keeps")
+var errWithheld = errors.New("the segment lacks payloads that this node keeps")
 
-// answers collects the segments that members have sent for the end of a gap.
+// answers collects the segments that members have sent for the newest part of a gap (a range of missing indexes).
 type answers struct {
 	gap    Range
 	edge   merkle.Edge // the hashes along the Merkle tree's right side (its edge) after the gap
-	enough int         // any group of this many members includes at least one correct member
+	enough int         // f+1: any group of this many members includes at least one correct member
 
-	unproven []*segment // segments that are older than the Merkle tree; they are accepted if enough members send the same
-	partial  []*segment // segments that are proven, but lack some payloads that this node keeps
+	unproven []*segment // segments from before the stream had a Merkle tree; accepted only if enough members send the same entries
+	partial  []*segment // segments that are verified, but lack some payloads that this node would keep
 }
 
 // check verifies a member's answer, and returns the part that lies in the gap, as this node would have stored it. It returns nil without an
-// error if more members must first send the same entries. No entry is fully decoded before it is proven.
+// error if more members must first send the same entries. To bound memory use, no entry is fully decoded before it is verified.
 func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 	theirs := &segment{first: p.First, last: o.gap.Last, data: p.Data}
 	if theirs.empty() || theirs.inTree() != (o.edge.Size > 0) {
@@ -57,7 +57,7 @@ func (f *Filler) check(o *answers, p *segmentAnswer) (*segment, error) {
 	return g, nil
 }
 
-// prove returns the first index from which a member's segment is known to be correct, or 0.
+// prove verifies a member's segment. It returns the first index from which the segment is known to be correct, or 0 if there is none.
 func (o *answers) prove(g *segment) (first uint64, err error) {
 	if first = max(o.gap.First, g.first); !g.inTree() {
 		o.unproven = append(o.unproven, g)
@@ -68,7 +68,7 @@ func (o *answers) prove(g *segment) (first uint64, err error) {
 	case err != nil:
 		return 0, err
 	case g.inTree() && edge != o.edge:
-		return 0, errors.New("it differs from what the members voted on")
+		return 0, errors.New("the segment does not match the hash that the members voted on")
 	case !g.inTree() && !o.agree(o.unproven, func(other *segment) bool {
 		theirs, err := other.recompute(first)
 		return err == nil && theirs == edge
@@ -78,8 +78,8 @@ func (o *answers) prove(g *segment) (first uint64, err error) {
 	return first, nil
 }
 
-// recompute computes the tree's edge after the segment, starting from the stored edge before the given index. It does not trust later
-// stored edges.
+// recompute computes the Merkle tree's edge after the segment. It starts from the edge before the given index and hashes all later entries,
+// since the later edges stored in the segment are not trusted.
 func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 	edge, err := g.tree(from, nil)
 	if err != nil {
@@ -90,8 +90,8 @@ func (g *segment) recompute(from uint64) (merkle.Edge, error) {
 	return edge, c.err
 }
 
-// bestPartial returns a segment for which enough members lack the same payloads, or nil. Members lack a payload if its topic was excluded
-// from the history at the time of the publish, although a bridge or a new setting needs the payload now.
+// bestPartial returns a segment that lacks payloads if enough members lack the same ones, or else nil. Correct members lack a payload if
+// its topic was excluded from the history when it was published, even if a bridge or a changed setting needs the payload now.
 func (o *answers) bestPartial() *segment {
 	common := Range{o.common(o.partial), o.gap.Last}
 	for i, g := range o.partial {
@@ -114,7 +114,7 @@ func (o *answers) common(segments []*segment) uint64 {
 	return first
 }
 
-// agree reports whether enough of the segments are the same.
+// agree reports whether the function same returns true for at least o.enough of the segments.
 func (o *answers) agree(segments []*segment, same func(*segment) bool) bool {
 	count := 0
 	for _, g := range segments {

@@ -12,7 +12,7 @@ import (
 // ErrNoTree means that an index was ordered before the stream had a Merkle tree.
 var ErrNoTree = errors.New("the index was ordered before the cluster reached machine level 6")
 
-// Prove returns the Merkle audit path of an index in the tree whose last leaf has the index given as last.
+// Prove returns the Merkle inclusion proof (audit path) of an index, in the stream's tree as it was at the index given as last.
 func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 	g, err := s.load(index)
 	if err != nil {
@@ -32,7 +32,7 @@ func (s *Store) Prove(index, last uint64) ([]merkle.Hash, error) {
 type prover struct {
 	store   *Store
 	first   uint64        // the index of the tree's first leaf
-	edges   []merkle.Edge // known right sides (edges) of the tree; they give the hashes of subtrees no longer stored
+	edges   []merkle.Edge // known edges (hashes along the right side) of the tree; they cover subtrees that are no longer stored
 	known   map[merkle.Node]merkle.Hash
 	segment *segment // the segment that was loaded last
 	err     error
@@ -62,11 +62,11 @@ func (p *prover) node(n merkle.Node) (merkle.Hash, bool) {
 	return p.known[n], true
 }
 
-// verifier proves that segments belong to the stream that produced a state. It must get them from the newest to the oldest. A segment is
-// proven if hashing its entries results in the known edge after it. The edge before the segment is then known too.
+// verifier checks that segments belong to the stream that produced a state. It must get them from the newest to the oldest. A segment is
+// proven if hashing its entries results in the known edge of the Merkle tree after it. The edge before the segment is then known too.
 type verifier struct {
 	next uint64      // the lowest proven index; initially the state's index + 1
-	edge merkle.Edge // the Merkle tree's edge before the index next
+	edge merkle.Edge // the Merkle tree's edge before the index in the field next
 }
 
 func newVerifier(m *replica.Machine) verifier {
@@ -76,8 +76,8 @@ func newVerifier(m *replica.Machine) verifier {
 	return verifier{next: 1} // without a tree nothing can be proven
 }
 
-// reach returns the highest index up to limit after which the tree's edge is known, and that edge. The index is 0 if there is none. Below a
-// gap, an edge is known only where one of the full subtrees of t.edge ends.
+// reach returns the highest index up to limit after which the tree's edge is known, and that edge. The index is 0 if there is none. If
+// entries are missing between limit and t.next, the only known edges are those that end with one of the full subtrees in t.edge.
 func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
 	if limit+1 >= t.next {
 		return t.next - 1, t.edge
@@ -99,7 +99,7 @@ func (t *verifier) prove(g *segment, from uint64, edit func(MessageID, *leaf.Ite
 	made, err := g.rebuild(Range{from, last}, func(index uint64, e *leaf.Entry) {
 		for i := range e.Items {
 			if item := &e.Items[i]; item.Kind == leaf.Message {
-				// Every cluster orders a few indexes before it has a tree. They are accepted without proof if they hold no message.
+				// Every cluster orders a few indexes before it has a Merkle tree. These cannot be proven, and are accepted only without messages.
 				unproven = unproven || !g.inTree()
 				edit(MessageID{index, item.Number}, item)
 			}

@@ -19,7 +19,7 @@ func (e *GapError) Error() string {
 	return fmt.Sprintf("index %d is not in the history; the first index after it is %d", e.From, e.Next)
 }
 
-// Ranges returns the ranges that this node has, ascending.
+// Ranges returns the ranges of indexes that this node has, ascending.
 func (s *Store) Ranges() []Range {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,10 +90,10 @@ func (s *Store) Before(time int64) uint64 {
 type Stats struct {
 	Bytes   int64  `json:"bytes"`
 	First   uint64 `json:"first"`   // the lowest index; 0: none
-	Missing uint64 `json:"missing"` // indexes between the ranges
+	Missing uint64 `json:"missing"` // number of indexes missing between the stored ranges
 	Low     bool   `json:"disk_low"`
-	Fetched uint64 `json:"fetched"` // indexes taken from other members
-	Refused uint64 `json:"refused"` // answers of members that failed the check
+	Fetched uint64 `json:"fetched"` // number of indexes fetched from other members
+	Refused uint64 `json:"refused"` // number of segments from other members that failed verification
 	Lost    uint64 `json:"lost"`    // segments that were damaged or could not be written
 
 	LastErasure uint64 `json:"last_erasure"` // see Store.LastErasure

@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// Reader reads consecutive indexes. It needs no closing, and is not safe for concurrent use.
+// Reader reads the entries of consecutive indexes. It need not be closed, and is not safe for concurrent use.
 type Reader struct {
 	Batch int // Scan stops once it has read at least this many bytes
 
@@ -31,8 +31,8 @@ func (s *Store) Read(from uint64) *Reader {
 // Index returns the index that is read next.
 func (r *Reader) Index() uint64 { return r.next }
 
-// Wait returns when there is something to scan. It waits for the next index to be applied or fetched. The error is a *GapError if
-// the index is not available.
+// Wait returns when Scan has an entry to read. It waits for the next index to be applied, or fetched from another member. The error is a
+// *GapError if the index is not available.
 func (r *Reader) Wait(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if r.at != nil && r.next <= r.at.last {
@@ -70,7 +70,7 @@ func (s *Store) waitChannel(index uint64) <-chan struct{} {
 
 // enter makes the reader continue in g, a snapshot of the segment that contains the next index.
 func (r *Reader) enter(g *segment) {
-	if r.at != nil && &r.at.data[0] == &g.data[0] { // g is the current segment, with more entries
+	if r.at != nil && &r.at.data[0] == &g.data[0] { // g is a newer snapshot of the current segment, so keep the position
 		r.at.segment = *g
 	} else {
 		r.at = g.seek(r.next)

@@ -24,8 +24,8 @@ import (
 // Maximum sizes of the settings and of a segment in an export, in bytes. A segment's last entry can make it larger than maxSegment.
 const maxSettings, maxExported = 1 << 20, 1 << 30
 
-// Restore builds the history for a restored state, from an export and from the history that was on the disk. It takes only entries that are
-// proven to belong to the state's stream.
+// Restore builds the history for a state that is restored from a backup. It combines the backup's export with the history that was on the
+// disk, and takes only entries that it can verify against the state's Merkle tree.
 type Restore struct {
 	machine  *replica.Machine
 	verifier verifier
@@ -47,7 +47,7 @@ func NewRestore(m *replica.Machine, old, dir string) *Restore {
 	return r
 }
 
-// open opens a store without limits. It excludes the same topics as a node with these settings.
+// open opens a store without limits on age or size. It excludes the same topics as a node with these settings.
 func (s Settings) open(dir string) *Store {
 	cfg := Config{Dir: dir, Except: s.Except, Held: func(m *replica.Machine) uint64 { return m.Bridges().Held }, Bridged: (*replica.Machine).Bridged}
 	if s.Keep != "" {
@@ -101,7 +101,7 @@ func readSegment(in *bufio.Reader) (g *segment, err error) {
 	return g, nil
 }
 
-// keep adds the provable parts of a store's segments, from an index on.
+// keep copies a store's segments to the new history, starting at the given index, as far as they can be verified.
 func (r *Restore) keep(s *Store, from uint64) error {
 	for i := min(s.search(r.verifier.next), len(s.segments)-1); i >= 0 && s.segments[i].last >= from; i-- {
 		g := *s.segments[i]
@@ -115,8 +115,8 @@ func (r *Restore) keep(s *Store, from uint64) error {
 	return nil
 }
 
-// take adds the provable part of a segment from an index on, and returns that part, or nil. A payload that was erased on the disk stays
-// erased, even if the backup is older than the erasure.
+// take verifies a segment from the given index on, adds the verified part to the new history, and returns that part, or nil. A payload that
+// was erased on the disk stays erased, even if the backup is older than the erasure.
 func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	gone, erased := r.erasedOnDisk(g), map[uint64]bool{}
 	made := r.verifier.prove(g, from, func(p MessageID, item *leaf.Item) {
@@ -143,8 +143,8 @@ func (r *Restore) take(g *segment, from uint64) (*segment, error) {
 	return made, r.new.write(made)
 }
 
-// erasedOnDisk returns the hashes of the payloads in a segment's range that the old history lacks although its settings keep them. An
-// operator must have erased these.
+// erasedOnDisk returns the hashes of the payloads in a segment's range that the old history lacks although its settings say to keep them.
+// An operator must have erased these payloads.
 func (r *Restore) erasedOnDisk(g *segment) map[MessageID]merkle.Hash {
 	gone := map[MessageID]merkle.Hash{}
 	var e leaf.Entry
@@ -210,10 +210,10 @@ func Record(old, dir string, replay func(*Store) error) error {
 type Contents struct {
 	Index   uint64           // the state's last index
 	Bridges *replica.Bridges // the state's bridges
-	Whole   bool             // the export was of the whole history, not only of what bridges had yet to send
-	Ranges  []Range          // ascending
+	Whole   bool             // the export has the whole history, not only the entries that bridges had yet to send
+	Ranges  []Range          // the ranges of indexes in the history, ascending
 	Dropped []Range          // ranges that were on the disk, but are newer than the state or could not be proven
-	Erased  []uint64         // ascending indexes with a payload that was erased on the disk, but not in the state
+	Erased  []uint64         // indexes, ascending, with a payload that was erased on the disk but not yet in the restored state
 }
 
 // Missing returns the parts of a range that the history lacks.

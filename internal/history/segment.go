@@ -12,12 +12,12 @@ import (
 )
 
 // stride is the number of entries between two stored edges of the Merkle tree. An edge holds the hashes along the right side of the tree.
-// Any hash can be computed from one edge and the entries after it, so no other hash is stored.
+// Any hash of the tree can be computed from one edge and the entries after it, so no other hash is stored.
 const stride = 256
 
-// A segment's data begins with one of these markers. Length-prefixed frames follow: an edge, stride entries, an edge, and so on.
+// A segment's data begins with one of these markers. Length-prefixed frames follow: an edge, a run of entries (see stride), an edge, etc.
 const (
-	magicPlain = "FoxMQhis\x01\x00" // its entries are older than the Merkle tree; the edges are empty
+	magicPlain = "FoxMQhis\x01\x00" // the entries are from before the stream had a Merkle tree; the edges are empty
 	magicTree  = "FoxMQhis\x01\x01"
 )
 
@@ -26,12 +26,12 @@ var errMalformed = errors.New("malformed segment")
 // segment holds the entries of consecutive indexes. Its data is append-only, so a copy of the struct is a consistent snapshot.
 type segment struct {
 	first, last  uint64
-	after, until int64  // upper bounds on consensus time: of all earlier entries (after), and of this segment's (until)
+	after, until int64  // in consensus time, no earlier segment's entry is later than after, and none of this one's than until
 	data         []byte // nil: the data is only in the file
 	size         int64  // bytes on the disk
 	file         string // name of the file that holds the data, or the part that was written so far; "" if there is none
 
-	// These fields describe the gap before the segment, if there is one.
+	// These fields describe the gap (the missing indexes) before the segment, if there is one.
 	firstFailure, retry time.Time // when fetching the gap's last entries first failed, and when to try again
 	unavailable         bool      // no member has those entries, so readers do not wait for them
 }
@@ -48,7 +48,7 @@ func newSegment(first uint64, after int64, inTree bool, edge *merkle.Edge) *segm
 func (g *segment) empty() bool  { return g.last < g.first }
 func (g *segment) inTree() bool { return bytes.HasPrefix(g.data, []byte(magicTree)) }
 
-// frame appends a frame.
+// frame appends the output of the function encode, preceded by its length.
 func (g *segment) frame(encode func([]byte) []byte) {
 	start := len(g.data)
 	g.data = encode(append(g.data, 0, 0, 0, 0))
@@ -68,7 +68,7 @@ func (g *segment) add(e *leaf.Entry, edge func() merkle.Edge) {
 // scanner reads the frames of a segment. After an error it reads nothing.
 type scanner struct {
 	segment
-	index  uint64 // of the next entry
+	index  uint64 // stream index of the next entry
 	offset int
 	edge   []byte // the last edge that was read
 	err    error
@@ -121,8 +121,8 @@ func (c *scanner) next(e *leaf.Entry) bool {
 	return c.err == nil
 }
 
-// tree returns the tree's edge before an index, which may be at most last + 1. If the function seen is not nil, it is called with each hash
-// that is computed.
+// tree returns the Merkle tree's edge before an index, which may be at most last + 1. If the function seen is not nil, it is called with
+// each hash that is computed.
 func (g *segment) tree(index uint64, seen func(merkle.Node, merkle.Hash)) (edge merkle.Edge, err error) {
 	c := g.seek(g.first + (max(index-g.first, 1)-1)/stride*stride)
 	if c.err == nil {
@@ -165,7 +165,7 @@ func (g *segment) rebuild(r Range, edit func(index uint64, e *leaf.Entry)) (*seg
 	return made, c.err
 }
 
-// dateByFirst sets g.after to just before the first entry's time, for a segment whose predecessor is not known.
+// dateByFirst sets g.after to just before the first entry's time. It is used when the previous segment is not known.
 func (g *segment) dateByFirst() {
 	var first leaf.Entry
 	g.seek(g.first).next(&first)

@@ -2,7 +2,7 @@
 // (docs/history.md). It has one leaf.Entry for each index, in segments of consecutive indexes.
 //
 // The history is derived from the node's log, and is synced before each checkpoint. At startup, entries after the checkpoint are removed
-// and then appended again by replaying the log. So the history is never ahead of the state. Gaps are filled from other members.
+// and then appended again by replaying the log. So the history is never ahead of the state. Missing entries are fetched from other members.
 //
 // # Concurrency
 //
@@ -29,15 +29,15 @@ import (
 type Config struct {
 	Dir string // created when there is something to write
 
-	// Age and Size limit what is kept for subscribers. Zero is no limit, but if both are zero nothing is kept for them.
+	// Age and Size limit the history that is kept for subscribers. Zero means no limit, but if both are zero, none is kept for subscribers.
 	Age    time.Duration
 	Size   int64
 	Except []string // topic filters; the payloads of matching messages are not kept for subscribers
 
-	// Held returns the first index that a bridge needs, or 0. The history from there on is kept regardless of Age and Size. Held is called
-	// after every transaction.
+	// Held returns the first index that a bridge still needs, or 0. The history from that index on is kept regardless of Age and Size. Held is
+	// called after every transaction.
 	Held func(*replica.Machine) uint64
-	// Bridged reports whether a bridge needs the payloads of a topic. If it is nil, all payloads are needed while Held is not 0.
+	// Bridged reports whether a bridge needs the payloads of a topic. If it is nil, all payloads are needed whenever Held does not return 0.
 	Bridged func(m *replica.Machine, topic string) bool
 
 	Now  func() int64 // the cluster's time, ns since 1970
@@ -64,8 +64,8 @@ func (c *Config) defaults() {
 // Store is a node's history.
 type Store struct {
 	cfg   Config
-	work  pace.Signal        // there is something to write
-	syncs chan chan struct{} // requests of Sync
+	work  pace.Signal        // raised when Run has something to write
+	syncs chan chan struct{} // requests from Sync; Run closes each channel after writing
 	last  atomic.Uint64      // the last index that was applied
 	held  atomic.Uint64      // the result of Config.Held after the last applied transaction
 
@@ -78,7 +78,7 @@ type Store struct {
 	entry     leaf.Entry
 	hasher    leaf.Hasher
 
-	disk   sync.Mutex // held while files change; taken before mu
+	disk   sync.Mutex // held while files change; must be locked before mu
 	holds  [holdTicks]uint64
 	failed bool // the last write failed
 
@@ -94,7 +94,7 @@ type Store struct {
 	fetches  bool       // a Filler fetches missing segments from other members
 	erased   map[MessageID]bool
 	erasing  []uint64      // indexes whose segments may still have erased payloads
-	changed  chan struct{} // closed at the next change; nil: nobody waits
+	changed  chan struct{} // closed at the next change, to wake readers; nil if none waits
 	counts   Stats
 }
 

@@ -11,13 +11,13 @@ const (
 	// removed only when less than keepFreeHeld bytes are free.
 	keepFree     = 1<<30 + 32<<20
 	keepFreeHeld = 256 << 20
-	// holdTicks is the number of ticks for which entries are kept after the bridges have sent them. They may be needed again, because after
-	// a power loss the bridges may resume at an earlier position.
+	// holdTicks is the number of ticks (seconds) for which entries are kept after the bridges have sent them. The entries may be needed again,
+	// because after a power loss the bridges may resume at an earlier position.
 	holdTicks = 5
 )
 
-// onTick records the bridges' current position, and seals (closes for appending) the open segment if its entries span 1/segmentsPerLimit
-// of Config.Age.
+// onTick records the bridges' current position. It also seals (closes for appending) the open segment once that is older than the fraction
+// 1/segmentsPerLimit of Config.Age.
 func (s *Store) onTick() {
 	s.disk.Lock()
 	defer s.disk.Unlock()

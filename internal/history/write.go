@@ -10,7 +10,7 @@ import (
 const (
 	// tick is the interval at which limits are checked and failed writes are retried.
 	tick = time.Second
-	// syncWithin is how long a checkpoint waits for the history.
+	// syncWithin is the longest time for which Sync, and so a checkpoint, waits for the history to be written.
 	syncWithin = 5 * time.Second
 )
 
@@ -35,7 +35,7 @@ func (s *Store) Run(ctx context.Context) {
 	}
 }
 
-// Sync waits until what was appended is on the disk. If that fails or takes too long, a crash may leave a gap.
+// Sync waits until all appended entries are on the disk. If writing fails or takes too long, a later crash may lose some of them.
 func (s *Store) Sync(ctx context.Context) {
 	if !s.Keeps() && s.held.Load() == 0 {
 		return

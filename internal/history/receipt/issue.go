@@ -28,7 +28,7 @@ type History interface {
 	Entry(index uint64) (*leaf.Entry, error)
 	// Withholds reports whether a message of the index was erased, or its topic is excluded from the history.
 	Withholds(index uint64, m *leaf.Item) bool
-	// Prove returns the audit path of an index in the tree that ends at the index last.
+	// Prove returns the Merkle inclusion proof of an index, in the stream's tree as it was at the index given as last.
 	Prove(index, last uint64) ([]merkle.Hash, error)
 }
 
@@ -37,7 +37,7 @@ const (
 	issueWithin = 20 * time.Second
 )
 
-// ErrTimeout is returned by Issue if a later request may succeed.
+// ErrTimeout is returned by Issue if the receipt could not be made in time. A later request may succeed.
 var ErrTimeout = errors.New("no supermajority voted in time, or too many receipts are requested; try again")
 
 var errWithheld = errors.New("the message was erased, or its topic is left out of the history")
@@ -90,14 +90,14 @@ func (s *Issuer) issue(ctx context.Context, q Request, permit func(*leaf.Item) e
 	if err != nil {
 		return nil, err
 	}
-	if s.history.Withholds(q.Index, r.Message()) { // it was erased while the members voted
+	if s.history.Withholds(q.Index, r.Message()) { // check again: it may have been erased while the members voted
 		return nil, errWithheld
 	}
 	r.Certificate = *c
 	return s.complete(r)
 }
 
-// find returns a receipt with the message and its Merkle path within its entry, but without the path to the root of the stream.
+// find returns an incomplete receipt. It has the message and its Merkle path within its entry, but no path to the stream's root.
 func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	s.working.Lock()
 	defer s.working.Unlock()
@@ -121,7 +121,7 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	return r, err
 }
 
-// complete adds the path from the index to the certified root.
+// complete adds the Merkle path from the entry to the root that the members signed, and encodes the receipt.
 func (s *Issuer) complete(r *Receipt) (encoded []byte, err error) {
 	if r.Index < r.Head.First {
 		return nil, fmt.Errorf("index %d was ordered before machine level %d; receipts begin at index %d", r.Index, level.Queues, r.Head.First)

@@ -21,8 +21,8 @@ type Receipt struct {
 	Entry    leaf.Entry // the entry at Index, with the message as its only item
 
 	Item, Items uint64        // the message's position among the items of the index, and their count
-	ItemPath    []merkle.Hash // from the message to the root of these items
-	Path        []merkle.Hash // from the leaf of the index to the root of the stream
+	ItemPath    []merkle.Hash // Merkle path from the message to the root of the entry's items
+	Path        []merkle.Hash // Merkle path from the entry's leaf to the root of the stream
 
 	Certificate
 }
@@ -33,14 +33,14 @@ func (r *Receipt) Message() *leaf.Item { return &r.Entry.Items[0] }
 // Certificate holds the votes of a supermajority on a head (index range and root) of the stream's Merkle tree.
 type Certificate struct {
 	Head   leaf.Head
-	State  merkle.Hash // digest of everything else that the votes cover
+	State  merkle.Hash // digest of the rest of the replicated state, which the votes also cover
 	Domain event.Domain
 	Round  uint64
-	Votes  []event.Vote // exactly a supermajority, by ascending creator
-	Links  []Link       // the changes of members from the founding list to the list that voted
+	Votes  []event.Vote // exactly as many votes as make a supermajority, sorted by voter
+	Links  []Link       // the membership changes that lead from the cluster's first members to the members that voted
 }
 
-// Link is a change of members, with the domain (the hash that binds signatures to one hashgraph) under which the old members voted for it.
+// Link is a membership change. Domain is the hash that was signed with the old members' votes, to bind these to their hashgraph.
 type Link struct {
 	Domain event.Domain
 	Change *membership.Change

@@ -14,14 +14,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
-// ErrDetached is returned by Verify if it needs the payload.
+// ErrDetached is returned by Verify if the receipt was issued without the payload, and the caller passed none.
 var ErrDetached = errors.New("the receipt does not contain the payload, and none was given")
 
 // Proven is a valid receipt.
 type Proven struct {
 	*Receipt
 	List    *membership.List // the members at the time of the vote
-	Signers []int            // the member numbers of those who signed
+	Signers []int            // the numbers of the members that signed
 }
 
 // Verify checks a receipt against the members' numbers and keys in an address book. If payload is not nil, it must equal the message's
@@ -50,8 +50,8 @@ func Verify(encoded, payload []byte, book *addressbook.Book) (*Proven, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The keys of former members may have been stolen. So at least one signer must be a correct member of the trusted list, the one in the
-	// address book.
+	// If an older list of members signed, the keys of members that have left since may have been stolen. So more than f signers must still be
+	// in the address book's list, which ensures that at least one of them is correct.
 	if list.Number < trusted.Number && len(signers.Members)-len(signers.Without(trusted)) <= trusted.Size().Faulty() {
 		return nil, hint.With(fmt.Errorf("list %d signed the receipt, and too few of the signers are still in list %d", list.Number, trusted.Number),
 			"get a new receipt, or use the address book of list %d if you still trust its keys", list.Number)
@@ -83,7 +83,7 @@ func (c *Certificate) follow(list, trusted *membership.List) (*membership.List, 
 		switch {
 		case !l.Change.Proves(list, l.Domain):
 			return nil, fmt.Errorf("the members of list %d did not sign the change that follows it", list.Number)
-		case list.Number >= trusted.Number && len(l.Change.Votes) < list.Size().Quorum(): // possible for two or three members
+		case list.Number >= trusted.Number && len(l.Change.Votes) < list.Size().Quorum(): // only in a cluster of two or three members
 			return nil, hint.With(fmt.Errorf("less than a supermajority signed the change to list %d", next.Number),
 				"use an address book of list %d or later", next.Number)
 		case next.Number == trusted.Number && !slices.EqualFunc(next.Members, trusted.Members, same):
