@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// The state machine keeps the work queues and assigns their jobs. The broker checks who may join, sends the jobs, and reports
-// which of them have failed.
+// The state machine keeps the work queues and assigns their messages (jobs) to subscribers (workers). The broker checks which clients may
+// join a queue, sends them their jobs, and reports the jobs that have failed.
 
 // settingPrefix begins the names of the user properties of SUBSCRIBE that configure a new queue.
 const settingPrefix = "foxmq-queue-"
@@ -29,7 +29,7 @@ var (
 	errQueueHistory = errors.New("a SUBSCRIBE with foxmq-from cannot join a queue")
 )
 
-// joins reports whether the filter names a work queue, and the state machine's level supports those.
+// joins reports whether the filter names a work queue, and the machine level is high enough for work queues.
 func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
 
 // check checks a subscription, which may be to a work queue, and returns the reason code for SUBACK. If the subscription has only
@@ -82,7 +82,7 @@ func (q *request) complete(s *mqtt.Subscription) (exists bool, err error) {
 		q.caughtUp = true
 		ctx, cancel := context.WithTimeout(c.ctx, c.broker.config.ConnectTimeout)
 		defer cancel()
-		_, _ = c.broker.Order(ctx, c.streamKey, &replica.Tick{}) // catches up with the cluster; if that fails, the present state is used
+		_, _ = c.broker.Order(ctx, c.streamKey, &replica.Tick{}) // waits until this node has caught up; on failure its present state is used
 		return c.matchQueue(s, name, filter)
 	}
 	return exists, err
@@ -171,7 +171,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		e := d.deliveryEntry(job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
 		if _, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
-			continue // the client may not read this dead letter; leave it assigned, since after a refusal it would come back at once
+			continue // a dead letter that the client may not read stays assigned to it; if refused, it would be assigned again at once
 		}
 		c.outbox.push(&e)
 		d.work++

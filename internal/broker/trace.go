@@ -13,7 +13,7 @@ import (
 )
 
 // This file tells the Tracer what happens to messages. A traced publish carries its trace.Timeline in its trackedPublish, and a traced
-// delivery carries its trace.Delivery in its queue entry. So untraced messages need no lookup.
+// delivery carries its trace.Delivery in its queue entry, so no table has to be searched to learn whether a message is traced.
 
 // droppedAtEnd is the reason that traces show for messages that were still queued when the connection ended.
 const droppedAtEnd = "the connection has ended"
@@ -38,10 +38,10 @@ func (u *publisher) traceReceived(p *mqtt.Publish, f *trackedPublish) *trackedPu
 // Pooled implements txpool.Follower: it records that the publish has entered the pool of transactions that wait to be ordered.
 func (f *trackedPublish) Pooled() { f.way.Mark(trace.Pooled, "") }
 
-// Packed implements txpool.Follower: it records that the publish was put into the event with this ID.
+// Packed implements txpool.Follower: it records that the publish was put into the consensus event with this ID.
 func (f *trackedPublish) Packed(id hashgraph.ID) { f.way.Packed(id) }
 
-// traceRefused records that a publish has no effect. The code is Success if it repeats an earlier one.
+// traceRefused records that a publish has no effect. The code is Success if the publish is a duplicate of an earlier one.
 func traceRefused(token replica.Token, code mqtt.ReasonCode) {
 	f, ok := token.Owner.(*trackedPublish)
 	if !ok || f.way == nil {

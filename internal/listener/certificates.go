@@ -32,7 +32,7 @@ type Certificates struct {
 	config  CertificateConfig
 	current atomic.Pointer[tls.Config]
 	watcher *files.Watcher
-	files   []*files.Watched // used by Run after NewCertificates
+	files   []*files.Watched // only Run uses them once NewCertificates has returned
 }
 
 // NewCertificates reads the files.
@@ -109,8 +109,8 @@ func (c *Certificates) poll() (changed bool) {
 	return changed
 }
 
-// refresh reloads the files if one has changed, and renews the generated certificate if that is due. If the files are invalid, the
-// old ones stay in force; that is logged once, and tried again at the next change.
+// refresh reloads the files if one has changed, and renews the generated certificate if that is due. If the files are invalid, the old
+// certificates stay in use. The error is logged once, and the files are read again at their next change.
 func (c *Certificates) refresh(force bool) {
 	renewed := c.config.Generated != nil && c.config.Generated.renew(time.Now())
 	reload := c.poll() || force && len(c.files) > 0
@@ -174,8 +174,8 @@ func loadPair(certFile, keyFile string, log *zap.Logger) (*tls.Certificate, erro
 	return &pair, nil
 }
 
-// expiryWarning is how long before its expiry a certificate causes a warning. A certificate that is valid for less than twelve weeks causes
-// it in the last sixth of its lifetime.
+// expiryWarning is how long before its expiry a certificate causes a warning. For a certificate that is valid for less than twelve weeks,
+// the warning comes in the last sixth of its lifetime instead.
 const expiryWarning = 14 * 24 * time.Hour
 
 // warnOfDates warns that clients will refuse a certificate, now or soon. It is not an error, since devices without a clock accept such a

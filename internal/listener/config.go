@@ -44,7 +44,7 @@ type Config struct {
 	ConnectTimeout      time.Duration
 	MaxKeepAlive        time.Duration
 
-	// The admin listener is opened elsewhere, but gets its certificate from Set.AdminTLS.
+	// This package does not open the admin listener, but provides its certificate through Set.AdminTLS.
 	AdminAddr        string
 	AdminTLS         bool
 	AdminTLSCertFile string

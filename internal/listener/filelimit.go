@@ -7,14 +7,14 @@ import (
 // ownFiles is how many file descriptors are reserved for the data directory and for connections to the admin listener.
 const ownFiles = 256
 
-// If the connection limit is at its default, lowering it is logged only when fewer than enoughConnections remain.
+// If the operator has left the connection limit at defaultConnections, lowering it is logged only when it falls below enoughConnections.
 const (
 	enoughConnections  = 10_000
 	defaultConnections = 100_000
 )
 
-// ConnectionLimit lowers the wanted number of connections to what the limit of open files allows. Go has already raised that limit as
-// far as the system permits.
+// ConnectionLimit returns the wanted number of connections, or fewer if the limit on open files does not allow that many. Go has already
+// raised that limit as far as the system permits.
 func ConnectionLimit(wanted int, log *zap.Logger) int {
 	files, bounded := fileLimit()
 	if !bounded {

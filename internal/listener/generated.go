@@ -30,14 +30,14 @@ type GeneratedConfig struct {
 	Dir     string // directory of the certificate files
 	Node    int    // the node's member number
 	Key     *ecdsa.PrivateKey
-	NoFile  bool     // Key did not come from a file: use only a self-signed certificate and no authority, as Dir may be temporary
+	NoFile  bool     // Key is not from a file, so Dir may be temporary: use a self-signed certificate and create no authority
 	Names   []string // host names and IP addresses
 	Machine bool     // add the machine's current IP addresses to the certificate, because a listener is bound to all of them
 	Log     *zap.Logger
 }
 
-// Generated makes the certificates of a node that was given none. The node's own authority, whose key is in authority_N.pem, signs
-// them, and clients trust the authority through key_N.crt.
+// Generated makes the certificates of a node that was given none. The node's own certificate authority signs them. Its key is in
+// authority_N.pem, where N is the member number, and its certificate is in key_N.crt, the file that clients are given to trust.
 //
 // Earlier releases used a self-signed certificate, and wrote it to key_N.crt. Clients that trust that file accept no other certificate. So
 // a node whose key_N.crt has such a certificate keeps using it, except for clients that ask for a name that the certificate lacks.
@@ -146,7 +146,7 @@ func (o *Generated) names() []string {
 	return unique(names)
 }
 
-// machineAddresses returns the addresses by which others can reach this machine, in order.
+// machineAddresses returns the IP addresses at which other hosts can reach this one, sorted.
 func machineAddresses() []string {
 	const most = 64                  // a machine with many containers has thousands, and clients read the certificate at each handshake
 	found, _ := net.InterfaceAddrs() // on an error there are none

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Handoff passes connections that the embedding program makes or accepts to the node's present broker. While no broker runs, as
+// Handoff passes connections that the embedding program makes or accepts to the broker that is currently running. While no broker runs, as
 // during a restart of the node, the connections wait.
 type Handoff struct {
 	conns chan net.Conn

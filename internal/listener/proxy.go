@@ -188,7 +188,7 @@ func readHeader(conn net.Conn) (net.Conn, error) {
 type proxiedConn struct {
 	net.Conn
 	remote net.Addr
-	rest   []byte // data that arrived with the header; used by the reader
+	rest   []byte // bytes that were read together with the header; Read returns them first
 }
 
 func (c *proxiedConn) Read(p []byte) (int, error) {

@@ -20,8 +20,8 @@ const (
 
 var errProxyHeader = errors.New("no header of the PROXY protocol, or a malformed one")
 
-// clientOf reads a header and returns the client's address, or the zero value if the header has no address. Everything else in the header
-// is ignored: nginx may mix IPv4 and IPv6 addresses, and sends the command PROXY even if it knows no address.
+// clientOf reads a header and returns the client's address, or the zero value if the header has no address. It is lenient about the rest of
+// the header, because nginx may mix IPv4 and IPv6 addresses, and sends the command PROXY even if it knows no address.
 func clientOf(in *bufio.Reader) (netip.AddrPort, error) {
 	first, err := in.Peek(1)
 	if err != nil {

@@ -8,9 +8,9 @@ const minTopicLength = 4
 
 // Table assigns the topic aliases that are sent to one client. It is not safe for concurrent use. The zero value assigns none.
 //
-// A new topic gets the next free alias. When none is free, the clock algorithm picks one to reuse: each new topic examines one
-// alias, round robin, and takes it over if it was not used since it was last examined. Otherwise the topic is sent in full. So
-// busy topics keep their aliases, and finding an alias takes constant time.
+// A new topic gets the next free alias. When none is free, the clock algorithm (as in page replacement) picks one to reuse: for each new
+// topic, the next alias in round-robin order is examined, and reassigned if it was not used since it was last examined. Otherwise the topic
+// is sent without an alias. So busy topics keep their aliases, and finding an alias takes constant time.
 type Table struct {
 	Max   int // the lower of the client's Topic Alias Maximum and the broker's limit
 	known map[string]uint16

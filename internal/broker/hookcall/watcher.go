@@ -1,9 +1,9 @@
 // Package hookcall runs the hooks of an embedding program so that a slow or stuck hook harms only its own client.
 //
-// A hook runs on the reader goroutine of its client, in the reader's turn, because most hooks return at once. (Only a few readers may
-// handle packets at a time; see package netio.) The reader registers each call in a cell of a shared table. A watcher goroutine checks the
-// cells every millisecond. If it finds a reader in a call twice in a row, it ends that reader's turn. A reader whose hook does not return
-// in time is abandoned: another goroutine ends the connection, and the reader's goroutine exits if the hook ever returns.
+// Each client has a goroutine that reads its packets, the reader. Only a few readers may handle packets at a time; such a reader "has a
+// turn" (see package netio). Most hooks return at once, so the reader calls them during its turn, and registers each call in a cell of a
+// shared table. A watcher goroutine checks the cells every millisecond. If it finds the same call twice in a row, it ends that reader's
+// turn. If a hook does not return in time, another goroutine ends the connection; the abandoned reader exits if the hook ever returns.
 package hookcall
 
 import (
@@ -22,8 +22,8 @@ import (
 const (
 	// watchInterval is the time between two checks of the cells while a call is in progress, or after a recent slow call.
 	watchInterval = time.Millisecond
-	// calmInterval is the time between two checks when there is no such call. It is longer because waking the watcher costs as much as the
-	// fast hook calls themselves.
+	// calmInterval is the time between two checks while no call is in progress and none was slow recently. It is longer because waking the
+	// watcher costs as much as the fast hook calls themselves.
 	calmInterval = 5 * time.Millisecond
 	// watchClosely is how many checks are made at watchInterval after a slow call.
 	watchClosely = 1000
@@ -38,7 +38,7 @@ const (
 // ErrFailed ends the connection of a client whose hook failed.
 var ErrFailed = fmt.Errorf("hook failed: %w", &mqtt.Error{Code: mqtt.ImplementationSpecificError})
 
-// Client is told when its hook fails.
+// Client is the broker's client for which a hook is called. Its methods are called when the hook fails.
 type Client interface {
 	HookPanicked(cause any)
 	HookStuck()
@@ -59,7 +59,7 @@ func NewWatcher(turns int) *Watcher {
 	return &Watcher{cells: make([]cell, cellsPerReader*turns), wake: pace.NewSignal()}
 }
 
-// cell holds a call whose reader has its turn. It fills a cache line to avoid false sharing.
+// cell holds a call whose reader still has its turn. It is padded to a cache line to avoid false sharing.
 type cell struct {
 	call atomic.Pointer[Call]
 	_    [56]byte
@@ -168,7 +168,7 @@ func (w *Watcher) Watch(ctx context.Context) {
 }
 
 // check ends the turn of each reader that was also in a call at the previous check. It reports whether there is any call, and
-// whether any is slow. Two fast calls of one reader may be taken for a slow one; that is rare and harmless.
+// whether any is slow. Two fast calls of one reader may be mistaken for one slow call; that is rare and harmless.
 func (w *Watcher) check(seen []*Call) (some, slow bool) {
 	for i := range w.cells {
 		k := w.cells[i].call.Load()

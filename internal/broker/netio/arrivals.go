@@ -11,11 +11,11 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// MQTT promises no order between connections, but people expect one: a client that disconnects and reconnects has sent its old packets
-// first, and a client that has just subscribed expects what another one publishes next. But each connection has its own reader, and if two
-// sockets become readable at about the same time, either reader may run first. So after it has waited for input, a reader lets other
-// readers with unread input go first, if they are few. If many connections have input at once, no client can tell their order, so the
-// reader does not wait.
+// MQTT promises no order between connections, but users expect one: packets sent on an old connection should be handled before the same
+// client's new CONNECT, and a SUBSCRIBE before a PUBLISH that another client sends just after it. But each connection is read by its own
+// goroutine (its reader), and if two sockets become readable at about the same time, either reader may run first. So a reader that has just
+// woken up first lets other readers with unread input run, if they are few. If many connections have input at once, no client can know in
+// which order it arrived, so the reader does not wait.
 
 const (
 	// fewArrivals is the number of other readers that a reader waits for at most.
@@ -90,8 +90,8 @@ func (a *Arrivals) unread(s *Source) (others []arrival) {
 	return others
 }
 
-// LetOthersGo waits until other readers have handled their older input. The reader of s calls it for the first packet after it has waited
-// for input.
+// LetOthersGo waits, for arrivalGrace at most, until other readers have handled the input that is waiting for them. The reader of s calls
+// it for the first packet that arrives after it has waited for input.
 func (a *Arrivals) LetOthersGo(s *Source) {
 	others := a.unread(s)
 	if len(others) > fewArrivals {

@@ -27,26 +27,26 @@ var Recycle = func(in *bufio.Reader) { readBuffers.Put(in) }
 type readBuffer struct {
 	in *bufio.Reader // nil while there is no input
 
-	// These fields are for a plain TCP or Unix socket, on which the reader can wait for input without holding a buffer.
+	// These fields are used for a plain TCP or Unix socket, on which the reading goroutine can wait for input without holding a buffer.
 	raw  syscall.RawConn // nil for other connections
 	fill func(fd uintptr) (done bool)
 	fd   uintptr // the descriptor that Read uses, without blocking, during a call of fill
 	err  error   // the error from the last call of either callback (the fields fill and more)
 
-	// These fields are for reading the rest of a packet from a plain socket.
+	// These fields are used to read the rest of a packet from a plain socket.
 	more func(fd uintptr) (done bool)
 	into []byte
 	n    int // the number of bytes that the callback in the field more has read
 
-	now bool // fd is valid; declared here to save padding in the struct
+	now bool // Read may use fd; declared here, away from fd, to save padding in the struct
 
-	// These fields are for other connections, where the first byte of a packet is read on its own.
+	// These fields are used for connections that are not plain sockets, where the first byte of a packet is read on its own.
 	first    [1]byte
 	hasFirst bool           // the byte in first has not been returned by Read yet
 	ahead    chan firstRead // set while WatchHangUp reads the first byte, on any kind of connection
 }
 
-// errNothingYet is returned by a read without waiting when there is no input.
+// errNothingYet is returned by a non-blocking read when there is no input.
 var errNothingYet = errors.New("nothing has come yet")
 
 // rawSocket returns direct access to the socket of a connection, or nil if the connection is not a plain socket or
@@ -88,8 +88,8 @@ func (s *Source) awaitInput() error {
 	return fmt.Errorf("read packet: %w", err)
 }
 
-// fillBuffer reads the available input, once it is this reader's turn to handle packets. It is a callback for syscall.RawConn.Read: if
-// there is no input it returns false, and is called again when input arrives. So waiting needs no more system calls than net.Conn.Read.
+// fillBuffer waits for a turn (only a few connections may handle packets at a time) and reads the available input. As a callback of
+// syscall.RawConn.Read, it returns false if there is no input, and is called again when some arrives, at no extra cost in system calls.
 func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	b := &s.buffer
 	s.TakeTurn()
@@ -107,7 +107,7 @@ func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	return true
 }
 
-// park notes that the reader waits for a packet to begin.
+// park records that the reading goroutine is about to wait for the start of a packet.
 func (s *Source) park() {
 	s.Woken = true
 	s.parked.Store(true)
@@ -204,10 +204,10 @@ type firstRead struct {
 }
 
 // WatchHangUp calls the function gone if the client closes its connection before the returned function stop is called. A client that has
-// given up on its login must leave the queue of password checks. Otherwise its late login would take the client id from its own next
-// connection.
+// given up waiting for its login must leave the queue of password checks. Otherwise that login could succeed late, and take over the client
+// id from the connection that the client has opened since.
 //
-// WatchHangUp reads one byte ahead, which awaitByte consumes later. So a client that has sent more after its CONNECT counts as present.
+// WatchHangUp reads one byte ahead, which awaitByte consumes later. If the client sent anything after CONNECT, a hang-up is not noticed.
 func (s *Source) WatchHangUp(gone func()) (stop func()) {
 	b := &s.buffer
 	if b.in != nil && b.in.Buffered() > 0 {

@@ -25,7 +25,7 @@ func (p poll) close() {
 	}
 }
 
-// add and remove ignore errors. After an error, other connections' readers merely do not wait until this socket's earlier input is handled.
+// add and remove ignore errors. An unwatched socket still works; Arrivals just cannot make other connections wait for its input.
 func (p poll) add(fd int) {
 	_ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)})
 }

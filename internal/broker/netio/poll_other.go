@@ -2,7 +2,7 @@
 
 package netio
 
-// poll is a stub: only Linux reports the order of arrival.
+// poll is a stub: only on Linux does Arrivals find out which sockets have unread input.
 type poll struct{}
 
 func newPoll() poll          { return poll{} }

@@ -1,5 +1,5 @@
-// Package netio reads packets from a client's connection. It enforces the keep alive, schedules the readers of all connections,
-// and uses sockets directly where that saves memory or system calls.
+// Package netio reads packets from a client's connection. It enforces the keep alive, schedules the goroutines that read the connections
+// (the readers), and uses sockets directly where that saves memory or system calls.
 //
 // Only a few readers may handle packets at a time; such a reader "has a turn". A turn ends when the reader has to wait, or after a certain
 // amount of work if other readers want a turn. So TCP's flow control slows down clients that send more than can be handled, and a client
@@ -20,7 +20,7 @@ import (
 // FreeBytes is the size up to which a packet is not reported to Owner.CountPacket, so small packets never wait for memory.
 const FreeBytes = 64 << 10
 
-// deadlineSlack is how much too late a silent client may be disconnected. It saves setting a new deadline for most reads.
+// deadlineSlack is the most by which the disconnect of a silent client may be late. It saves setting a new deadline for most reads.
 const deadlineSlack = 250 * time.Millisecond
 
 // Source reads packets from a connection, in turns, and enforces the keep alive. Only the connection's reader goroutine uses it,
@@ -37,8 +37,8 @@ type Source struct {
 	Turn        fair.Turn
 	idleTimeout time.Duration // how long the client may be silent; 0 means no limit
 	deadline    time.Time     // the socket's read deadline; zero means none
-	Woken       bool          // no packet was handled since the last wait
-	waiting     bool          // deadline has been set for the packet that is awaited
+	Woken       bool          // no packet was handled since the last wait for input
+	waiting     bool          // deadline has already been set for the next packet
 	part        int32         // bytes of the current packet that readRest has returned so far
 	late        time.Duration // an extension of deadline that was not applied yet
 	buffer      readBuffer
@@ -48,7 +48,7 @@ type Source struct {
 type Owner interface {
 	CountRead(bytes int)
 	CountPacket(bytes int) error // called when a long packet has grown to that size; may wait for memory
-	ReleasePacket(keep int32)    // returns the memory that CountPacket has taken, except for the amount in the argument keep
+	ReleasePacket(keep int32)    // releases the memory that CountPacket has reserved, except for keep bytes
 	WakeAcked()                  // wakes the writer if acknowledgements allow it to send more; called before waiting for input
 	WakeReplied()                // wakes the writer if answers are queued; called before any wait
 	ForgetMessage()              // drops references into the read buffer; called when the buffer is released
@@ -62,9 +62,9 @@ func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Tur
 	s.buffer.fill, s.buffer.more = s.fillBuffer, s.readMore
 }
 
-// Read implements io.Reader for the packet reader. It fails when the client has been silent for too long. That time
-// only runs while the broker waits for input, not while it delays reading (docs/semantics.md, "Publishing"), and only
-// a complete packet restarts it [MQTT-3.1.2-22].
+// Read implements io.Reader for the packet reader. It fails when the client has been silent for too long. The silence is timed only while
+// the broker waits for input, not while it delays reading (docs/semantics.md, "Publishing"), and only a complete packet restarts the timer
+// [MQTT-3.1.2-22].
 func (s *Source) Read(p []byte) (n int, err error) {
 	b := &s.buffer
 	switch {
@@ -87,7 +87,7 @@ func (s *Source) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-// beginWait wakes the writer for pending answers and starts the keep alive. It is called before each wait for input.
+// beginWait wakes the writer for pending answers and starts the keep-alive timer. It is called before each wait for input.
 func (s *Source) beginWait() {
 	s.owner.WakeAcked()
 	s.owner.WakeReplied()
@@ -156,7 +156,7 @@ const (
 	readWork = 512
 )
 
-// yieldTurn ends the reader's turn if it has been long enough and others wait, and then waits for the next turn.
+// yieldTurn ends the reader's turn if it has done TurnWork and other readers wait, and then waits for the next turn.
 func (s *Source) yieldTurn() {
 	if s.Turn.Due() {
 		s.Pause()
@@ -164,7 +164,7 @@ func (s *Source) yieldTurn() {
 	}
 }
 
-// TakeTurn waits for the reader's turn, unless the reader already has it. The wait does not count for the keep alive.
+// TakeTurn waits for the reader's turn, unless the reader already has it. The keep-alive deadline is extended by the wait.
 func (s *Source) TakeTurn() {
 	if s.Turn.TryTake() {
 		return

@@ -20,7 +20,7 @@ type Pool uint8
 const (
 	PoolConnections Pool = iota
 	PoolSubscriptionBytes
-	PoolQueuedBytes // counted by the broker's apply goroutine, without a lock; see Account.Queued
+	PoolQueuedBytes // counted without a lock by the goroutine that applies ordered commands; see Account.Queued
 	PoolReaders
 	PoolHistoryBytes
 	PoolReceipts
@@ -64,18 +64,18 @@ type Account struct {
 
 	Dequeued atomic.Int64 // total bytes that have left the queues of the user's clients
 
-	// The clients of one user first wait for each other here, so that only one of them at a time competes with other users.
+	// These locks let only one client of a user at a time compete with other users, so that having many clients is no advantage.
 	Scanning sync.Mutex           // held by the client that scans the history, or is the next to do so
 	waiting  [Pools]chan struct{} // used as locks: a client holds one while it polls in Await; created under Ledger.mu
 
 	_        [64]byte // keeps Dequeued and Enqueued in different cache lines
-	Enqueued int64    // total bytes that have entered the queues of the user's clients; owned by the apply goroutine
+	Enqueued int64    // total bytes that have entered the queues of the user's clients; see Queued for its owner
 }
 
-// Queued returns the length in bytes of the user's queues together. Only the apply goroutine calls it.
+// Queued returns the total bytes in the user's queues. Only the goroutine that applies ordered commands, which owns Enqueued, may call it.
 func (a *Account) Queued() int64 { return a.Enqueued - a.Dequeued.Load() }
 
-// Admits reports whether the user may take more units of the pool (the argument wants) on top of those that it has (held).
+// Admits reports whether a user that already holds held units of the pool may take wants units more.
 func (a *Account) Admits(p share.Pool, held, wants int64) bool {
 	if a.Holder.Kind == replica.OperatorHolder {
 		return p.AdmitsOperator(held, wants)
@@ -105,7 +105,7 @@ func (a *Account) TakeBelow(p Pool, n int, limit int64) bool {
 	return a.takeIf(p, n, func() bool { return a.ledger.used[p]+int64(n) <= limit })
 }
 
-// Charge charges the user regardless of any limit. A negative n returns what was taken.
+// Charge charges the user for n units regardless of any limit. A negative n gives units back to the pool.
 func (a *Account) Charge(p Pool, n int) { a.takeIf(p, n, func() bool { return true }) }
 
 // takeIf charges the user if allowed returns true. It calls allowed with Ledger.mu held.

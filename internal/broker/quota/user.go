@@ -11,9 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Limits limit all connections of a user on this node together. Zero means that the user has no limit of its own.
+// Limits apply to all connections of a user on this node together. A zero field means that the user has no such limit of its own.
 type Limits struct {
-	Connections  int // distinct client ids at a time, so that a client can always take over its own older connection
+	Connections  int // counts distinct client ids, so that a client can always take over its own older connection
 	PublishRate  int // publishes per second
 	PublishBytes int // published bytes per second: topic, properties and payload
 }
@@ -24,7 +24,7 @@ const burst = 5 * time.Second
 // Rate limits publishes and their bytes per second. The zero value is ready to use.
 type Rate struct{ messages, bytes pace.Meter }
 
-// Count counts a publish of the given size, and returns how long its reader must wait. A limit of 0 means none.
+// Count counts a publish of the given size, and returns how long to pause reading from its client. A limit of 0 means none.
 func (r *Rate) Count(size, maxMessages, maxBytes int, now int64) time.Duration {
 	return max(spend(&r.messages, 1, maxMessages, now), spend(&r.bytes, size, maxBytes, now))
 }
@@ -55,7 +55,7 @@ func (a *User) LimitsRate() bool {
 	return limits.PublishRate != 0 || limits.PublishBytes != 0
 }
 
-// CountPublish counts a publish against the user's rates, and returns how long its reader must wait.
+// CountPublish counts a publish against the user's rates, and returns how long to pause reading from its client.
 func (a *User) CountPublish(size int, now int64) time.Duration {
 	if !a.LimitsRate() {
 		return 0

@@ -13,8 +13,8 @@ const identifiers = 65535
 // session. Deriving it lets a message keep its identifier when the client changes nodes.
 func PacketID(number uint64) uint16 { return uint16(1 + number%identifiers) }
 
-// flight is a message of a persistent session that was taken from the queue, and for which the cluster has not yet ordered the report that
-// it is complete.
+// flight is a persistent session's message in flight. It exists from the moment the message is taken from the queue until the cluster has
+// ordered the Report that marks the message as done.
 type flight struct {
 	number uint64
 	state  progress
@@ -40,7 +40,7 @@ func (f *flights) find(id uint16) *progress {
 	return f.at(f.number(id))
 }
 
-// number returns the delivery number for a packet identifier, among the 65,535 numbers from the oldest one on.
+// number returns the delivery number for a packet identifier: the one that matches among the 65,535 numbers starting at the oldest flight.
 func (f *flights) number(id uint16) uint64 {
 	oldest := f.list.First().number
 	return oldest + uint64((int(id)-int(PacketID(oldest))+identifiers)%identifiers)

@@ -2,10 +2,10 @@ package session
 
 import "errors"
 
-// ErrReceiveMaximum means that a client exceeded the server's Receive Maximum: 0x93 [MQTT-3.3.4-7].
+// ErrReceiveMaximum means that a client exceeded the server's Receive Maximum (reason code 0x93) [MQTT-3.3.4-7].
 var ErrReceiveMaximum = errors.New("receive maximum exceeded")
 
-// inbound tracks messages from the client. A message at QoS 1 counts until its PUBACK, one at QoS 2 until its PUBCOMP.
+// inbound tracks messages from the client. A message counts against the Receive Maximum until its PUBACK (QoS 1) or PUBCOMP (QoS 2).
 type inbound struct {
 	maximum  int // 0: no limit
 	atLeast1 int // messages at QoS 1 awaiting PUBACK
@@ -63,7 +63,7 @@ func (s *Session[M]) Answer(id uint16, qos byte, refused bool) {
 	}
 }
 
-// Release handles a PUBREL. Always answer with PUBCOMP, with 0x92 if the error is ErrUnknownID.
+// Release handles a PUBREL. The caller must always answer with PUBCOMP, and use reason code 0x92 if the error is ErrUnknownID.
 func (s *Session[M]) Release(id uint16) error {
 	if !s.in.exactly2[id] {
 		return ErrUnknownID

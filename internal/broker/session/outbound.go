@@ -20,7 +20,7 @@ type Receipt uint8
 
 // Results of PubRec.
 const (
-	Done    Receipt = iota + 1 // send no PUBREL now: the message was refused, or an earlier PUBREC is not ordered yet
+	Done    Receipt = iota + 1 // send no PUBREL now: the message was refused, or an earlier PUBREC for it is not ordered yet
 	Release                    // answer with PUBREL
 	Record                     // do not answer yet. The PUBREC is in the next Report, which must be ordered before PUBREL is sent
 )
@@ -71,11 +71,11 @@ func (s *Session[M]) finish(id uint16, state *progress) {
 	}
 }
 
-// Report lists delivery numbers by what has happened to their messages. The broker submits it to the stream. Each list is sorted.
+// Report tells the state machine, through the stream, how far messages have got. Each list holds their delivery numbers, sorted.
 type Report struct {
 	Received []uint64 // the client has sent PUBREC
 	Done     []uint64 // the client has sent its last acknowledgement, or the message was skipped
-	Refused  []uint64 // those in Done that the client refused or that were withheld from it; only filled after Work was called
+	Refused  []uint64 // the part of Done that the client refused or was not allowed to get; empty unless Work was called
 }
 
 // Report returns the progress since the last call. Call Reported when it has been ordered.
@@ -88,7 +88,7 @@ func (s *Session[M]) Report() Report {
 	return r
 }
 
-// Unreported returns how many messages the next Report completes, and whether a packet waits until that Report is ordered.
+// Unreported returns how many messages the next Report marks as done, and whether it is urgent because a packet or job waits for it.
 func (s *Session[M]) Unreported() (done int, urgent bool) {
 	return len(s.report.Done), len(s.report.Received) > 0 || s.urgent || s.isWorker && len(s.report.Done) > 0 || s.blockedByReport()
 }
@@ -118,8 +118,8 @@ func (s *Session[M]) Reported(r Report) (release []uint16) {
 	return release
 }
 
-// Work marks the client as a worker of work queues. The state machine sends a worker only a few jobs until it learns their
-// outcome. So from now on every report is urgent, and lists refusals separately.
+// Work marks the client as a worker: it takes messages (jobs) from work queues. The state machine sends a worker only a few jobs until it
+// learns their outcome, so from now on every report is urgent, and lists refused jobs separately.
 func (s *Session[M]) Work() { s.isWorker = true }
 
 // Refuse completes a message at QoS 1 whose PUBACK has a reason code of 0x80 or above.

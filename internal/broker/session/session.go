@@ -1,10 +1,10 @@
 // Package session holds the quality-of-service state of one connected client: the queue of messages for it, the packet
 // identifiers in flight in both directions, and how to treat a repeated PUBLISH at QoS 2.
 //
-// A session is local or persistent (docs/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and acknowledgements
-// complete its messages. In a persistent session the stream assigns each message at QoS 1 and 2 a delivery number, which determines its
-// packet identifier, and the client's acknowledgements take effect only when the cluster has ordered them. Messages from shared
-// subscriptions are numbered in local sessions too, so that the stream learns of their completion.
+// A session is local or persistent (docs/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and a message is
+// done as soon as the client acknowledges it. In a persistent session the state machine gives each message at QoS 1 and 2 a delivery
+// number, which determines its packet identifier, and acknowledgements take effect only when the cluster has ordered them. Messages from
+// shared subscriptions have delivery numbers in local sessions too, so that the state machine can be told when they are done.
 //
 // The package is pure: it has no sockets, clocks or encodings, and messages are an opaque type parameter. The broker
 // passes received packets to it and sends what it returns.
@@ -38,7 +38,7 @@ type Session[M any] struct {
 
 	queue  container.FIFO[Entry[M]]
 	queued int // entries in queue that count towards the limits
-	bytes  int // total size of the entries that queued counts
+	bytes  int // total size of the entries that count towards the limits
 	extra  int // entries in queue that are Free and not Numbered
 	front  []Entry[M]
 	paused bool // Pop returns nothing; set by Pause, cleared by Prepend
@@ -73,8 +73,8 @@ type Entry[M any] struct {
 	Size    int // counts towards QueueBytes
 	// Expires is the time, on the caller's clock, from which the message must not be sent; 0 means never.
 	Expires int64
-	// Number is the ascending delivery number, only with Numbered. In a persistent session all messages at QoS 1 and 2
-	// have one, in a local one those of shared subscriptions.
+	// Number is the ascending delivery number; it is valid only if Numbered is set. In a persistent session all messages at QoS 1 and 2 have
+	// such a number. In a local session only the messages of shared subscriptions do.
 	Number   uint64
 	Numbered bool
 	QoS      byte
@@ -84,8 +84,8 @@ type Entry[M any] struct {
 	Again bool
 	// Received says that the client already has the message, so PUBREL is sent instead of PUBLISH.
 	Received bool
-	// Free says that the entry does not count towards Limits. The state machine limits the free entries that are Numbered. Other free
-	// entries are old messages that the client has asked for, and MaxExtra limits those.
+	// Free says that the entry does not count towards Limits. If it is also Numbered, the state machine limits how many there are. Other Free
+	// entries are retained or past messages that the client has asked for, and MaxExtra limits their number.
 	Free bool
 	// Withheld says that the message is not sent, for example because it is too large. Its number is still reported as done.
 	Withheld bool
@@ -93,8 +93,8 @@ type Entry[M any] struct {
 	Mark bool
 }
 
-// MaxExtra limits the entries that are Free and not Numbered. It is twice the number of old messages that one command of the state machine
-// may send.
+// MaxExtra limits the entries that are Free and not Numbered. It is twice the number of retained or past messages that one command of the
+// state machine may send.
 const MaxExtra = 1 << 17
 
 // Sending is an entry taken from the queue.
@@ -145,8 +145,8 @@ func (e *Entry[M]) Refusal() Verdict {
 // Pause stops Pop from returning entries until the next call of Prepend.
 func (s *Session[M]) Pause() { s.paused = true }
 
-// Prepend puts entries at the front of the queue, outside its limits. It is for the retained messages of a new subscription, which the
-// broker fetches a few at a time.
+// Prepend puts entries at the front of the queue, without counting them towards its limits. The broker uses it for the retained messages of
+// a new subscription, which it fetches a few at a time.
 func (s *Session[M]) Prepend(entries []Entry[M]) {
 	s.paused = false
 	s.front = append(append(make([]Entry[M], 0, len(entries)+len(s.front)), entries...), s.front...)
@@ -172,10 +172,10 @@ func (s *Session[M]) Counted() iter.Seq[*Entry[M]] {
 	}
 }
 
-// Pop sets sending to the next entry that may be sent at the time now, and reports whether there is one. A message that waits for
-// room in the client's window blocks everything behind it, so that the order is kept across QoS levels. In a persistent session an
-// expired message also blocks the queue until its completion is ordered: otherwise the next connection might send it after later
-// ones.
+// Pop sets sending to the next entry that may be sent at the time now, and reports whether there is one. A message that must wait because
+// too many are in flight blocks everything behind it, so that the order is kept across QoS levels. In a persistent session an expired
+// message also blocks the queue, until the cluster has ordered the report that it was skipped: otherwise the client's next connection might
+// send it after later messages.
 func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 	if !s.Ready(now) {
 		return false

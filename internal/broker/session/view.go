@@ -5,8 +5,8 @@ import "iter"
 // Load returns how many entries wait in the queue, and how many messages wait for the client's acknowledgement.
 func (s *Session[M]) Load() (queued, inFlight int) { return len(s.front) + s.queue.Len(), s.out.used }
 
-// Unconfirmed returns how many messages were sent and still wait for PUBACK or PUBREC. It leaves out those that the
-// state machine has numbered for a persistent session.
+// Unconfirmed returns how many messages were sent and still wait for PUBACK or PUBREC. It leaves out messages with a delivery number, which
+// the state machine keeps track of.
 func (s *Session[M]) Unconfirmed() (count int) {
 	for _, cell := range s.out.cells.taken {
 		if _, numbered := s.out.numbers[cell.id]; !numbered && (cell.state == awaitsAck || cell.state == awaitsRec) {
@@ -37,7 +37,7 @@ func (s *Session[M]) Queue() iter.Seq[*Entry[M]] {
 type Flight struct {
 	PacketID uint16
 	Awaits   string // the next packet of the exchange, such as "PUBACK"
-	Number   uint64 // the state machine's number for the delivery; only with Numbered
+	Number   uint64 // the state machine's number for the delivery; valid only if Numbered is set
 	Numbered bool
 }
 

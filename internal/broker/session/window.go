@@ -4,9 +4,9 @@ import "errors"
 
 // Errors about acknowledgements.
 var (
-	// ErrUnknownID means that the packet identifier is not in use: 0x92 if the answer has a reason code.
+	// ErrUnknownID means that the packet identifier is not in use. If the packet is answered, the reason code is 0x92.
 	ErrUnknownID = errors.New("packet identifier not found")
-	// ErrWrongAck means that the acknowledgement does not match the message's QoS: 0x82.
+	// ErrWrongAck means that the acknowledgement does not match the message's QoS. That is a protocol error (0x82).
 	ErrWrongAck = errors.New("acknowledgement does not fit the message")
 )
 
@@ -14,7 +14,7 @@ var (
 type progress uint8
 
 const (
-	idle        progress = iota // the message is complete, and the cluster has ordered any report of that
+	idle        progress = iota // the message is done, and needs no report to the cluster, or that report has been ordered
 	awaitsAck                   // QoS 1: PUBLISH sent
 	awaitsRec                   // QoS 2: PUBLISH sent
 	awaitsOrder                 // QoS 2 in a persistent session: PUBREC has arrived, and must be ordered before PUBREL is sent
@@ -72,7 +72,7 @@ func (w *window) open(number uint64, numbered bool, state progress) (id uint16) 
 	return id
 }
 
-// skip records a number that will not be sent.
+// skip records that the message with this delivery number will not be sent.
 func (w *window) skip(number uint64) {
 	if w.persistent {
 		w.flights.push(number, skipped)
@@ -80,7 +80,7 @@ func (w *window) skip(number uint64) {
 	}
 }
 
-// remove removes a number whose completion has been ordered.
+// remove forgets the message with this delivery number, after the cluster has ordered the report that it is done.
 func (w *window) remove(number uint64) {
 	if w.flights.remove(number) == skipped {
 		w.skipped--

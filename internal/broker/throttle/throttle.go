@@ -20,8 +20,8 @@ const (
 	spareShare = 8
 	// idlePoll is how often a waiting reader checks whether the node is idle.
 	idlePoll = 2 * time.Millisecond
-	// Sending happens on other goroutines, so its cost is estimated. A persistent session costs more, since its messages must be
-	// ordered.
+	// The cost of sending is estimated per message and per byte, because it happens on other goroutines. It is persistentFactor times as high
+	// for a persistent session, whose messages must be ordered by the cluster.
 	sendMessage      = 1500 * time.Nanosecond
 	sendByte         = time.Nanosecond
 	persistentFactor = 4
@@ -41,7 +41,7 @@ type Throttle struct {
 	usual     pace.Meter
 	spare     pace.Meter
 	seen      int64 // Published at the last scan
-	busyUntil int64 // readers are slowed down until this time: idleAfter past the last change of the field seen
+	busyUntil int64 // readers are slowed down until this time: idleAfter after Published was last seen to change
 }
 
 // started is the time at which the Throttle's clock starts.

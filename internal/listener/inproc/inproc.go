@@ -53,7 +53,7 @@ func (e *BrokerEnd) Ordered(code mqtt.ReasonCode, index uint64, number uint32, a
 	}
 }
 
-// conn is what both ends have in common.
+// conn is the implementation of net.Conn that both ends embed.
 type conn struct {
 	in, out       *stream
 	remote, local addr

@@ -1,8 +1,8 @@
 // Package iplimit limits clients by their address: a Guard limits the connections of one address, and blocks addresses for a while after
 // too many offences, such as failed logins.
 //
-// IPv6 addresses are counted by their /64 network, which a customer of an internet provider commonly gets (RFC 6177). Many honest
-// clients may share an address, behind a router or a load balancer, so both limits are off by default.
+// All IPv6 addresses of one /64 network count as one address, since a single customer of an internet provider commonly gets a whole /64
+// (RFC 6177). Many honest clients may share an address, behind a router or a load balancer, so both limits are off by default.
 //
 // The memory is bounded: offences and bans have tables of a fixed size, and only open connections are counted.
 //

@@ -10,9 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// Listen returns a listener that passes on the permitted connections of the given listener, and closes the others without sending anything.
-// Only connections for which the function watched returns true are checked; nil means all. Wrap the lowest layer that knows the client's
-// own address, so that a refused connection costs no handshake.
+// Listen returns a listener that passes on the permitted connections of inner, and closes the others without sending anything. Only
+// connections for which the function watched returns true are checked; nil means all. Call it on the lowest listener that knows the
+// client's own address (below TLS, for example), so that a refused connection costs no handshake.
 func (g *Guard) Listen(inner net.Listener, watched func(net.Conn) bool) net.Listener {
 	if g.config.MaxConnections == 0 && g.config.BanAfter == 0 {
 		return inner

@@ -14,8 +14,8 @@ const (
 	maxBans = 1 << 16
 )
 
-// offences counts the offences, such as failed logins, of each address. It has two generations: when the young one is full, it replaces the
-// old one. So at least the last 32,768 addresses are known, with bounded memory.
+// offences counts the offences, such as failed logins, of each address. It keeps two maps: when young is full, it replaces old, and a new
+// young map begins. So at least the last 32,768 addresses are known, with bounded memory.
 type offences struct{ young, old map[netip.Prefix]tally }
 
 // tally counts an address's offences within a window that began with the first of them.
