@@ -2,8 +2,8 @@ package sim
 
 import "math/rand/v2"
 
-// Liars has the numbers of Byzantine members, called liars here. They are the first ones in the address book: twins, then
-// puppets, then schemers.
+// Liars says how many Byzantine members of each type there are; they are called liars here. They come first in the address book: twins,
+// then puppets, then schemers. A driver (package driver) is the code that runs consensus for a correct node.
 type Liars struct {
 	Twins    int    // run two drivers with one key, each connected to a part of the cluster
 	Puppets  int    // create random events without a driver
@@ -14,7 +14,7 @@ type Liars struct {
 // liars returns the number of Byzantine members, which are the first ones.
 func (l *Liars) liars() int { return l.Twins + l.Puppets + l.Schemers }
 
-// schemes are the constructors of schemes by name.
+// schemes maps the name of each Byzantine strategy to its constructor; see byzantine_schemes.go.
 var schemes = map[string]func(w *World) scheme{
 	"fork at first":   func(*World) scheme { return &equivocator{begins: atFirst} },
 	"fork at witness": func(*World) scheme { return &equivocator{begins: atWitness} },
@@ -62,8 +62,8 @@ var liarKinds = []kind{
 	{"split votes", 2, prolonged("fork at vote")},
 }
 
-// schemers generates a cluster with the maximum number of faulty members, which follow one scheme: mostly one of four, sometimes
-// two of seven. Links, partitions and clocks may have faults, too.
+// schemers returns a scenario generator for a cluster with the maximum number of faulty members, which all follow the named scheme: mostly
+// one member of four, sometimes two of seven. Links, partitions and clocks may have faults, too.
 func schemers(scheme string) func(s *Scenario, r *rand.Rand) {
 	return func(s *Scenario, r *rand.Rand) {
 		s.Members = pick(r, 4, 4, 4, 4, 5, 6, 7)
@@ -82,8 +82,8 @@ func colluding(s *Scenario, r *rand.Rand) {
 	s.Members, s.Schemers = 7, 2
 }
 
-// splitAudience connects each member to one of two twins (hosts that run with the same key), or rarely to both, and changes that from
-// time to time.
+// splitAudience connects each member to one of the twins a and b (hosts that run with the same key), or rarely to both. It assigns the
+// members anew from time to time.
 func (w *World) splitAudience(a, b *host) {
 	if w.ended {
 		return

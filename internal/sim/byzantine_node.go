@@ -11,13 +11,13 @@ import (
 type liar struct {
 	*host
 	scheme scheme
-	forged map[event.ID]bool // events that it forged and that its driver has
+	forged map[event.ID]bool // IDs of the events that the liar has forged and then given to its own driver
 }
 
-// scheme is a strategy of a Byzantine member. Its methods are only called under load. After that the member behaves
-// correctly, because events that it withheld would otherwise wake the idle cluster again and again.
+// scheme is a strategy of a Byzantine member. Its methods are only called while clients still submit transactions. After that the member
+// behaves correctly, because events that it withheld would otherwise wake the idle cluster again and again.
 type scheme interface {
-	// made is called for each own event of the driver before it is sent.
+	// made is called for each event that the liar's driver has created, before the event is sent.
 	made(l *liar, e *event.Event)
 	// received is called for each other event that the driver has inserted.
 	received(l *liar, e *event.Event)
@@ -25,7 +25,7 @@ type scheme interface {
 	show(l *liar, e *event.Event, to int) *event.Event
 }
 
-// open is the scheme that sends all events to all peers unchanged. Schemes embed it.
+// open is the scheme that sends all events to all peers unchanged. Other schemes embed it for the methods that they do not override.
 type open struct{}
 
 func (open) made(*liar, *event.Event) {}
@@ -55,7 +55,7 @@ func (l *liar) observe(persist []*event.Event) {
 	}
 }
 
-// censor returns the part of a message to a peer that the scheme permits, or nil.
+// censor returns a copy of a message without the events that the scheme withholds from the peer, or nil if nothing is left.
 func (l *liar) censor(to int, m *event.Message) *event.Message {
 	if l.w.ended || len(m.Events) == 0 {
 		return m
@@ -91,7 +91,7 @@ func (l *liar) forge(e *event.Event, change func(f *event.Event)) *event.Event {
 	return f
 }
 
-// sibling returns a fork of e that has another payload.
+// sibling returns a copy of e with another payload. The two events form a fork.
 func (l *liar) sibling(e *event.Event) *event.Event { return l.forge(e, l.randomPayload) }
 
 // randomPayload gives the event a random payload, so that it differs from the original.
@@ -99,7 +99,7 @@ func (l *liar) randomPayload(f *event.Event) {
 	f.Payload = event.AppendTransaction(nil, []byte{byte(l.w.rng.Uint32()), byte(l.w.rng.Uint32())})
 }
 
-// setSelfParent makes the event self the self-parent of f. If that is nil, f becomes a first event.
+// setSelfParent makes the event self the predecessor of f on its creator's chain. If self is nil, f becomes its creator's first event.
 func setSelfParent(f, self *event.Event) {
 	if f.Seq > 1 {
 		f.Parents = f.Parents[1:]
@@ -143,7 +143,7 @@ func (l *liar) tellAll(choose func(to int) bool, events ...*event.Event) {
 
 func everyone(int) bool { return true }
 
-// splitMembers assigns each member to a side at random, with at least one other member on each side.
+// splitMembers divides the members into two random groups, true and false. If possible, each group has a member other than the liar.
 func (l *liar) splitMembers() []bool {
 	sides := make([]bool, len(l.w.members))
 	for i := range sides {
@@ -162,7 +162,7 @@ func (l *liar) splitMembers() []bool {
 	return sides
 }
 
-// isWitness reports whether the event is a witness according to the driver's engine.
+// isWitness reports whether the event is a witness (its creator's first event in a round) according to the driver's engine.
 func (l *liar) isWitness(e *event.Event) bool { return l.driver.Engine().Witness(e.ID()) }
 
 // roundOf returns the event's round as the driver's engine sees it now.

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// puppet is a Byzantine member without a driver. It forks, sends different events to different members, withholds
+// puppet is a Byzantine member that does not run a consensus driver. It forks, sends different events to different members, withholds
 // events, claims parents that do not exist or do not match, refers to old events, and uses wrong rounds and times.
 type puppet struct {
 	w     *World
@@ -150,8 +150,8 @@ func lowestBirth(e *event.Event) uint64 {
 	return round
 }
 
-// selfParent chooses the self-parent: mostly the latest event, sometimes an earlier one, which makes a fork, and sometimes
-// none.
+// selfParent chooses which of the puppet's own events the next one follows: mostly the latest, sometimes an earlier one, which makes a
+// fork, and sometimes none.
 func (p *puppet) selfParent() *event.Event {
 	switch w := p.w; {
 	case len(p.own) == 0 || w.chance(0.03):
@@ -162,7 +162,7 @@ func (p *puppet) selfParent() *event.Event {
 	return p.own[len(p.own)-1]
 }
 
-// otherParents chooses some known events, mostly the latest ones, and falsifies a few of the claims about them.
+// otherParents chooses known events of other members as parents, mostly the latest ones, and falsifies a few of the claims about them.
 func (p *puppet) otherParents() []event.Parent {
 	w := p.w
 	var parents []event.Parent

@@ -12,13 +12,13 @@ import (
 type equivocator struct {
 	open
 	begins func(l *liar, e *event.Event) bool // whether to fork at this event
-	differ bool                               // the second branch omits one member's events, so that it may vote differently
+	differ bool                               // the second branch omits a parent from one other member, so that it may vote differently
 
 	start  uint64       // sequence number at which the fork begins
 	end    uint64       // sequence number at which the second branch ends
 	second *event.Event // the latest event of the second branch, nil between two forks
 	branch map[event.ID]bool
-	sides  []bool // by member: sees the second branch
+	sides  []bool // by member: true if that member is sent the second branch
 }
 
 // made implements scheme.
@@ -44,8 +44,8 @@ func (q *equivocator) made(l *liar, e *event.Event) {
 	l.tellAll(func(to int) bool { return q.sides[to] }, f)
 }
 
-// fork creates the first event of the second branch, as a sibling of e. If the branches are to vote differently, it omits one
-// other-parent of e, provided that the round stays the same.
+// fork creates the first event of the second branch, which has the same sequence number as e. If the branches are to vote differently, it
+// omits one of e's parents from other members, provided that the round stays the same.
 func (q *equivocator) fork(l *liar, e *event.Event) *event.Event {
 	others := e.OtherParents()
 	if !q.differ || len(others) == 0 {
@@ -60,7 +60,7 @@ func (q *equivocator) fork(l *liar, e *event.Event) *event.Event {
 	return l.sibling(e)
 }
 
-// preview returns the engine's preview of an own event with these parents.
+// preview asks the engine which round an event of the liar with these parents would have.
 func (l *liar) preview(parents []event.Parent) consensus.Preview {
 	ids := make([]event.ID, len(parents))
 	for i := range parents {
@@ -80,10 +80,10 @@ func (q *equivocator) show(l *liar, e *event.Event, to int) *event.Event {
 // atFirst forks at the very first event, and never again.
 func atFirst(_ *liar, e *event.Event) bool { return e.Seq == 1 }
 
-// atWitness forks at witnesses.
+// atWitness forks at most of the liar's witnesses. A witness is a member's first event in a round.
 func atWitness(l *liar, e *event.Event) bool { return l.isWitness(e) && l.w.chance(0.7) }
 
-// atVote forks at witnesses that vote in the running election.
+// atVote forks at witnesses that vote in the running election, that is, those of a round above the first undecided one.
 func atVote(l *liar, e *event.Event) bool {
 	return l.isWitness(e) && l.roundOf(e) > int64(l.driver.Engine().Pending())
 }
@@ -118,14 +118,14 @@ func (b *bomber) made(l *liar, e *event.Event) {
 	}
 }
 
-// withholder withholds its witnesses and all later events until it receives a witness that is a set number of rounds (its lead) higher.
-// With a lead of 1, its vote arrives after the others. With 2, its witness is late, and only some members have it when they receive the
-// first witness of that higher round.
+// withholder withholds one of its witnesses and all its later events until it receives a witness whose round is higher by lead. With a lead
+// of 1, its vote arrives after the others. With 2, its witness comes so late that only some members have it when they receive the first
+// witness of that higher round.
 type withholder struct {
 	lead  int64
 	half  bool           // withheld events are released to only half of the members
 	held  []*event.Event // own events that were not sent yet
-	round int64          // round of the first of them
+	round int64          // round of the first withheld event
 }
 
 // forever is a lead that is never reached, so events are withheld for ever.
@@ -259,8 +259,8 @@ func misdate(l *liar, _, f *event.Event) {
 	}
 }
 
-// lieAboutTime returns a function that falsifies event times in one of five ways: an hour ahead, an hour behind, frozen,
-// random, or sometimes not after the self-parent, which breaks the link to it.
+// lieAboutTime returns a function that falsifies event times in one of five ways: an hour ahead, an hour behind, frozen, random, or
+// sometimes not after the creator's previous event, so that consensus does not link the two events.
 func lieAboutTime(w *World) func(l *liar, e, f *event.Event) {
 	way := w.rng.IntN(5)
 	return func(l *liar, _, f *event.Event) {
@@ -287,8 +287,8 @@ func lieAboutTime(w *World) func(l *liar, e, f *event.Event) {
 	}
 }
 
-// coinSplitter chooses the coins of its witnesses after it has seen those of others in the same round. It joins the minority, so
-// that coin votes stay split.
+// coinSplitter chooses the coins (random votes, event.Event.Coin) of its witnesses after it has seen those of others in the same round. It
+// joins the minority, so that votes by coin stay split.
 type coinSplitter struct {
 	rewriter
 	coins map[int64]int // by round: YES coins minus NO coins
@@ -345,13 +345,12 @@ func orphan(l *liar, f *event.Event) {
 // fromFuture sets a birth round far in the future.
 func fromFuture(l *liar, f *event.Event) { f.BirthRound += 1 + l.w.rng.Uint64N(1<<20) }
 
-// colluder creates the events of two Byzantine members that share their keys. It sends events of both in one message to
-// all members, so that each member receives both at the same time and their consensus times are equal. Neither ever
-// becomes a judge, because their chains have no other-parents.
+// colluder creates the events of two Byzantine members that share their keys. It sends events of both in one message to all members, so
+// that each member receives both at the same time and their consensus times are equal. None of these events ever becomes a judge, because
+// they have no parents from other members.
 //
-// The first member creates an event about once a round, the second one half as often. When an event arrives, the self-parent
-// of the first member's event is already ordered at some nodes and not at others, while that of the second is ordered
-// at all of them.
+// The first member creates an event about once a round, the second one half as often. So when a pair of events arrives, the first member's
+// previous event is already ordered at some nodes and not at others, while the second member's previous event is ordered at all of them.
 type colluder struct {
 	open
 	ends  [2]*event.Event // the last events of the two chains

@@ -19,14 +19,14 @@ type checker struct {
 	events        map[event.ID]*eventInfo // events that correct nodes have inserted
 	chains        [][]event.ID            // events that correct nodes have sent, by creator and sequence number
 	made          int                     // number of events created by correct nodes
-	strong        map[witnessKey]event.ID // witnesses that are strongly seen by events of correct nodes
-	fame          map[ballot]bool         // fame of the candidates that correct nodes have decided
+	strong        map[witnessKey]event.ID // witnesses that events of correct nodes strongly see (docs/consensus.md, section Seeing)
+	fame          map[ballot]bool         // whether correct nodes have elected a witness as famous (docs/consensus.md, section Fame)
 	common        state                   // the state after applying all decided rounds
 	shadow        shadow
 	snapshotVotes map[uint64]*snapshotVotes // by round
 	rng           *rand.Rand                // chooses the snapshots from which extra engines start for comparison; see shadow
 	latency       []time.Duration
-	longest       time.Duration // longest time under load between the first decisions of two consecutive rounds
+	longest       time.Duration // longest time between the first decisions of two consecutive rounds, while clients submit
 	at            int64         // when the last round was first decided
 	history
 	epochCheck
@@ -38,17 +38,17 @@ type outcome struct {
 	done    bool
 }
 
-// eventInfo is what the checker knows about an event that at least one correct node has inserted.
+// eventInfo is the checker's record of an event that at least one correct node has inserted.
 type eventInfo struct {
 	event   *event.Event
 	parents []*eventInfo // the parents that match the event's claims
 	acked   []int64      // by correct member: the time of its first event that descends from this one; 0 if none
 	ordered bool
 	stale   bool
-	anew    bool // it was created after all disks were lost
+	anew    bool // it was created after all disks were lost; see Copies
 }
 
-// nodeRecord is what the checker knows about one correct node and the rounds that it has decided.
+// nodeRecord is the checker's record of one correct node and the rounds that it has decided.
 type nodeRecord struct {
 	host      *host
 	rounds    int            // how many of checker.decided it has decided
@@ -107,7 +107,7 @@ func (c *checker) ready(h *host, r *driver.Ready) {
 	for _, s := range r.Send {
 		for _, e := range s.Message.Events {
 			if _, written := l.persisted[e.ID()]; !written {
-				c.fail(PersistBeforeSend, "node %d sends %v before it is written", h.index, e.ID())
+				c.fail(PersistBeforeSend, "node %d sends event %v before writing it to disk", h.index, e.ID())
 			}
 		}
 	}
@@ -129,7 +129,7 @@ func (c *checker) checkRoundsRise(l *nodeRecord, f *eventInfo) {
 	round := engine.RoundOf(f.event.ID())
 	for _, p := range f.parents {
 		if p.event.BirthRound >= engine.Ancient() && engine.RoundOf(p.event.ID()) > round {
-			c.fail(RoundsRise, "at node %d %v is of round %d, its parent %v of %d", l.host.index,
+			c.fail(RoundsRise, "at node %d, event %v has round %d, but its parent %v has round %d", l.host.index,
 				f.event.ID(), round, p.event.ID(), engine.RoundOf(p.event.ID()))
 		}
 	}
@@ -138,7 +138,7 @@ func (c *checker) checkRoundsRise(l *nodeRecord, f *eventInfo) {
 // persist records that a node has written an event to its log.
 func (c *checker) persist(l *nodeRecord, e *event.Event) {
 	if l.persisted[e.ID()] {
-		c.fail(TakenInOnce, "node %d takes %v in again", l.host.index, e.ID())
+		c.fail(TakenInOnce, "node %d inserts event %v a second time", l.host.index, e.ID())
 	}
 	l.persisted[e.ID()] = true
 	l.events = append(l.events, e)
@@ -164,7 +164,7 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	if e.Seq <= l.own && c.w.lost {
 		c.recordFork(e.Creator, event.ID{}, e)
 	} else if e.Seq != l.own+1 {
-		c.fail(NoBranch, "node %d makes event %d after %d", e.Creator, e.Seq, l.own)
+		c.fail(NoBranch, "node %d creates its event number %d after number %d", e.Creator, e.Seq, l.own)
 	}
 	if shown := c.shown(e.Creator, e.Seq); shown != (event.ID{}) && shown != e.ID() {
 		c.recordFork(e.Creator, shown, e)
@@ -173,7 +173,7 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 		c.found(e)
 	}
 	if l.host.notes.Sealed {
-		c.fail(OneEpoch, "node %d makes an event in epoch %d, which it has sealed", e.Creator, l.host.number)
+		c.fail(OneEpoch, "node %d creates an event in epoch %d after promising not to", e.Creator, l.host.number)
 	}
 	l.own, f.anew = e.Seq, c.w.lost
 	c.made++
@@ -184,7 +184,7 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	}
 	e.EachTransaction(func(_ int, b []byte) {
 		if tx, ok := decode(b); ok && tx.incarnation != cmp.Or(l.host.incarnation, driver.Incarnation(l.host.number, l.born)) {
-			c.fail(Incarnation, "node %d says %d, its first event was %d", e.Creator, tx.incarnation, l.born)
+			c.fail(Incarnation, "node %d uses incarnation %d, but its first event since the start was number %d", e.Creator, tx.incarnation, l.born)
 		}
 	})
 }
@@ -193,7 +193,7 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 func (c *checker) found(first *event.Event) {
 	for _, l := range c.logs {
 		if !l.host.started {
-			c.fail(FoundedByAll, "node %d makes an event, and node %d has not started", first.Creator, l.host.index)
+			c.fail(FoundedByAll, "node %d creates an event before node %d has started", first.Creator, l.host.index)
 		}
 	}
 }
@@ -240,8 +240,8 @@ func (c *checker) learn(e *event.Event) *eventInfo {
 	return f
 }
 
-// acknowledge records that a correct member's event, created at the time given as stamp, descends from f and its ancestors. That time
-// is 0 if a new graph begins with transactions that were submitted before the member started.
+// acknowledge records that an event of a correct member descends from f and its ancestors. The argument stamp is that event's time. It is 0
+// if a new graph begins with transactions that were submitted before the member started.
 func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
 	stamp = max(stamp, 1)
 	stack := []*eventInfo{f}
@@ -264,10 +264,10 @@ func (c *checker) status(h *host) {
 	}
 	recent := maxRecent*(n-c.w.sc.liars()) + maxLiar*c.w.sc.liars()
 	if s.Waiting > maxWaiting*n || s.Missing > maxMissing || s.Kept > maxKept+recent {
-		c.fail(BoundedMemory, "node %d holds %d events, %d wait, %d are asked for", h.index, s.Kept, s.Waiting, s.Missing)
+		c.fail(BoundedMemory, "node %d holds %d events; %d more are waiting and %d are requested", h.index, s.Kept, s.Waiting, s.Missing)
 	}
 	engine := h.driver.Engine()
-	if engine.Held() > recent || engine.Vertices() > recent+2 { // +2: handle 0 and the vertex of a preview
+	if engine.Held() > recent || engine.Vertices() > recent+2 { // +2: the engine's placeholder vertex and the one for Engine.Preview
 		c.fail(BoundedMemory, "the engine of node %d holds %d events and %d vertices", h.index, engine.Held(),
 			engine.Vertices())
 	}

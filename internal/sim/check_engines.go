@@ -15,8 +15,8 @@ import (
 const (
 	// Runs whose seed is a multiple of oracleEvery are compared with the reference implementation (the oracle).
 	oracleEvery = 20
-	// oracleMembers is the largest cluster that is compared. The oracle recomputes the definitions for every event, which takes
-	// time proportional to the square of the graph.
+	// oracleMembers is the largest cluster that is compared. The oracle recomputes everything after each event, which takes time proportional
+	// to the square of the number of events.
 	oracleMembers = 7
 	// oracleEvents limits the compared events for the same reason. With four members that is usually the whole run.
 	oracleEvents = 1500
@@ -63,14 +63,14 @@ func (w *World) compareWithReference(events []*event.Event) {
 	slow := reference.New(w.sc.Members, consensus.DefaultCoinPeriod, consensus.DefaultRoundsKept)
 	slow.Begin(w.check.base.Round, w.check.base.Time)
 	slow.Check()
-	var f, s event.ID // digests of what the fast and the slow implementation have ordered
+	var f, s event.ID // digests of the rounds that the engine (fast) and the oracle (slow) have decided
 	for i, e := range events[:min(len(events), oracleEvents)] {
 		f, s = insert(fast, e, f), insert(slow, e, s)
 		if err := slow.Violation(); err != nil {
 			w.check.fail(MatchesReference, "event %d, %v: %v", i, e.ID(), err)
 		}
 		if f != s || fast.Pending() != slow.Pending() {
-			w.check.fail(MatchesReference, "after event %d, %v, the engine decided up to %d, the definitions up to %d",
+			w.check.fail(MatchesReference, "results differ after event %d (%v); the engine decided up to round %d, the reference up to %d",
 				i, e.ID(), fast.Pending()-1, slow.Pending()-1)
 		}
 		w.compareRounds(fast, slow, events[max(0, i-oracleRecent):i+1])
@@ -87,7 +87,7 @@ func (w *World) compareRounds(fast *consensus.Engine, slow *reference.Oracle, ev
 	for _, e := range events {
 		id := e.ID()
 		if fast.RoundOf(id) != slow.RoundOf(id) || fast.Witness(id) != slow.Witness(id) {
-			w.check.fail(MatchesReference, "to the engine %v is of round %d, a witness %t; by the definitions %d, %t",
+			w.check.fail(MatchesReference, "event %v: the engine says round %d, witness %t; the reference says round %d, witness %t",
 				id, fast.RoundOf(id), fast.Witness(id), slow.RoundOf(id), slow.Witness(id))
 		}
 	}
@@ -98,7 +98,7 @@ type inserter interface {
 	Insert(e *event.Event) []consensus.Round
 }
 
-// insert adds an event and returns the digest of the log with the rounds that it decided.
+// insert adds an event, and returns the given digest extended by the rounds that the event decided.
 func insert(in inserter, e *event.Event, digest event.ID) event.ID {
 	for _, r := range in.Insert(e) {
 		digest = extended(digest, &r)
@@ -106,7 +106,7 @@ func insert(in inserter, e *event.Event, digest event.ID) event.ID {
 	return digest
 }
 
-// shuffle inserts a node's graph into a new engine in another order and compares the two logs.
+// shuffle inserts a node's events into a new engine in another order, and checks that the engine decides the same rounds.
 func (w *World) shuffle(l *nodeRecord) {
 	s := newShuffler(l.events, w.engine(), rand.New(rand.NewPCG(w.sc.Seed, 4)))
 	digest, rounds := w.check.digestAt(w.check.base.Round), int(w.check.base.Round)
@@ -125,8 +125,8 @@ func (w *World) shuffle(l *nodeRecord) {
 	}
 }
 
-// shuffler returns a graph's events in a random order in which a driver might insert them: after their parents, unless these
-// are claimed to be ancient, and not before their round is pending.
+// shuffler returns a graph's events in a random order in which a driver might insert them: after their parents, unless those are claimed to
+// be ancient, and not before the engine has reached their event.Event.BirthRound.
 type shuffler struct {
 	engine  *consensus.Engine
 	rng     *rand.Rand
@@ -244,7 +244,7 @@ func (s *shadow) follow(c *checker, r *driver.Ready) {
 		rounds = append(rounds, s.engine.Insert(e)...)
 	}
 	if !slices.EqualFunc(rounds, r.Ordered, equalRounds) {
-		c.fail(RestoredAlike, "node %d decides %d rounds from %d on, an engine restored from its snapshot %d, or others",
+		c.fail(RestoredAlike, "node %d decides %d rounds from round %d on, which differ from the %d of an engine restored from its snapshot",
 			s.host.index, len(r.Ordered), s.host.driver.Engine().Pending()-uint64(len(r.Ordered)), len(rounds))
 	}
 	if s.rounds -= len(rounds); s.rounds <= 0 {
@@ -258,6 +258,6 @@ func equalRounds(a, b consensus.Round) bool {
 		slices.EqualFunc(a.Stale, b.Stale, func(x, y *event.Event) bool { return x.ID() == y.ID() })
 }
 
-// newShadowRand returns the random numbers that decide when a snapshot is taken. They are separate from those of the world, so
-// that a run is the same without shadows.
+// newShadowRand returns the random generator that decides when a shadow is started. It is separate from the world's, so that a run is the
+// same without shadows.
 func newShadowRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 5)) }

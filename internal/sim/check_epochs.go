@@ -46,16 +46,16 @@ func (c *checker) historyOf(h *host) *history {
 	return &c.history
 }
 
-// leftOut reports whether the others have recovered without this node, and it is replaying its disk without any connection. Its copy may
-// end with events that it had written but not inserted, and these may decide a round that no other node has. That round is
-// lost, like everything else that only this node had.
+// leftOut reports whether the others have recovered without this node, and it is replaying its disk without any connection. Its disk copy
+// may end with events that it had written but not inserted, and these may decide a round that no other node has. That round is lost, like
+// all other data that only this node had.
 func (c *checker) leftOut(h *host) bool {
 	sealed := slices.ContainsFunc(c.links[h.number].Seals, func(s event.RecoveryReport) bool { return s.Creator == h.index })
 	return !sealed && !slices.Contains(h.connected, true)
 }
 
-// extendPast appends a round that only a node that missed the recovery (see leftOut) decided to the previous epoch's history, so that
-// the node's state can be checked. Other nodes are not affected.
+// extendPast appends a round to the previous epoch's history. Only a node that missed the recovery (see leftOut) has decided that round; it
+// is recorded so that the node's state can be checked. Other nodes are not affected.
 func (c *checker) extendPast(r *consensus.Round, digest event.ID) {
 	past, after := &c.past, newState(c.w.sc.Members)
 	if n := len(past.sequences); n > 0 {
@@ -65,7 +65,7 @@ func (c *checker) extendPast(r *consensus.Round, digest event.ID) {
 	past.decided, past.digests, past.sequences = append(past.decided, *r), append(past.digests, digest), append(past.sequences, after.sequences)
 }
 
-// forget drops each member's events after the given sequence number, because no disk has them any more.
+// forget drops each member's events after the sequence number known[member], because no disk has them any more.
 func (c *checker) forget(known []uint64) {
 	for creator, last := range known {
 		chain := &c.chains[creator]
@@ -91,7 +91,7 @@ func (c *checker) recordFork(creator int, first event.ID, second *event.Event) {
 			return
 		}
 	}
-	c.fail(NoBranch, "node %d made %v and %v, both its number %d", creator, first, second.ID(), second.Seq)
+	c.fail(NoBranch, "node %d created events %v and %v, both with sequence number %d", creator, first, second.ID(), second.Seq)
 }
 
 // beginEpoch moves the checker to the epoch that a node begins with this link (the signed proof of the epoch change). If another node
@@ -99,14 +99,14 @@ func (c *checker) recordFork(creator int, first event.ID, second *event.Event) {
 func (c *checker) beginEpoch(h *host, l *epoch.Link, base *driver.Snapshot) {
 	if c.number > h.number {
 		if c.links[h.number].Next() != l.Next() || c.base.Anchor() != base.Anchor() {
-			c.fail(OneEpoch, "node %d begins another one than others, after round %d", h.index, l.Round())
+			c.fail(OneEpoch, "node %d begins a different epoch than the others, after round %d", h.index, l.Round())
 		}
 		return
 	}
 	for i := range l.Seals {
 		s := &l.Seals[i]
 		if s.Creator >= c.w.sc.liars() && c.w.members[s.Creator].hosts[0].log.restored > l.Round() {
-			c.fail(NothingLost, "the epoch ends with round %d, and node %d had applied more", l.Round(), s.Creator)
+			c.fail(NothingLost, "the epoch ends with round %d, but node %d had applied later rounds", l.Round(), s.Creator)
 		}
 	}
 	c.past = c.history
@@ -119,8 +119,8 @@ func (c *checker) beginEpoch(h *host, l *epoch.Link, base *driver.Snapshot) {
 	}
 }
 
-// skipTo advances the history to the round after which a new graph begins. It returns the set of voters for that round, for
-// the caller to fill.
+// skipTo advances the history to the round after which a new graph begins. It returns the set of members that have voted for that round's
+// snapshot, which is empty and which the caller fills.
 func (c *checker) skipTo(base *driver.Snapshot) (voters map[int]bool) {
 	for c.rounds() < base.Round { // these round numbers are skipped
 		c.decided = append(c.decided, consensus.Round{Number: c.rounds() + 1, Ancient: base.Round + 1})
@@ -128,7 +128,7 @@ func (c *checker) skipTo(base *driver.Snapshot) (voters map[int]bool) {
 		c.sequences = append(c.sequences, slices.Clone(c.common.sequences))
 	}
 	c.common.round, c.last, c.from = base.Round, base.Time, base.Round
-	c.snapshotVotes[base.Round] = &snapshotVotes{anchor: base.Anchor(), voters: make(map[int]bool)} // the link certifies the snapshot
+	c.snapshotVotes[base.Round] = &snapshotVotes{anchor: base.Anchor(), voters: make(map[int]bool)} // the epoch.Link certifies it
 	return c.snapshotVotes[base.Round].voters
 }
 

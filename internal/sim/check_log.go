@@ -24,13 +24,13 @@ func (c *checker) order(l *nodeRecord, r *consensus.Round) {
 	}
 	if digest != one.digests[l.rounds] {
 		want := &one.decided[l.rounds]
-		c.fail(Agreement, "node %d decides round %d with judges %v and %d events, others with %v and %d",
+		c.fail(Agreement, "node %d decides round %d with judges %v and %d events, but others with judges %v and %d events",
 			l.host.index, r.Number, r.Judges, len(r.Events), want.Judges, len(want.Events))
 	}
 	l.digest = digest
 	l.rounds++
 	if r.Ancient < l.ancient {
-		c.fail(AncientRises, "node %d lowers it from %d to %d", l.host.index, l.ancient, r.Ancient)
+		c.fail(AncientRises, "node %d lowers the ancient threshold from %d to %d", l.host.index, l.ancient, r.Ancient)
 	}
 	l.ancient = r.Ancient
 	for _, e := range r.Stale {
@@ -65,7 +65,7 @@ func (c *checker) extend(h *host, r *consensus.Round, digest event.ID) {
 	c.takeEffect(r)
 }
 
-// extended returns the digest of a log after another round. It covers everything on which nodes must agree.
+// extended returns the digest of the ordered log after one more round. It covers everything on which nodes must agree.
 func extended(digest event.ID, r *consensus.Round) event.ID {
 	b := make([]byte, 0, 64+len(digest)*(len(r.Judges)+2*len(r.Events)))
 	b = binary.BigEndian.AppendUint64(append(b, digest[:]...), r.Number)
@@ -87,16 +87,16 @@ func (c *checker) judges(r *consensus.Round) {
 	for _, id := range r.Judges {
 		f := c.events[id]
 		if f == nil {
-			c.fail(EnoughJudges, "round %d has a judge that no correct node has taken in", r.Number)
+			c.fail(EnoughJudges, "round %d has a judge that no correct node has inserted", r.Number)
 			return
 		}
 		if slices.Contains(creators, f.event.Creator) {
-			c.fail(EnoughJudges, "round %d has two judges by %d", r.Number, f.event.Creator)
+			c.fail(EnoughJudges, "round %d has two judges created by member %d", r.Number, f.event.Creator)
 		}
 		creators = append(creators, f.event.Creator)
 	}
 	if len(creators) < quorum(c.w.sc.Members) {
-		c.fail(EnoughJudges, "round %d has %d", r.Number, len(creators))
+		c.fail(EnoughJudges, "round %d has only %d judges", r.Number, len(creators))
 	}
 }
 
@@ -110,7 +110,7 @@ func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
 	case f.ordered:
 		c.fail(OrderedOnce, "round %d orders %v again", round, o.Event.ID())
 	case f.stale:
-		c.fail(StaleNotOrdered, "round %d orders %v", round, o.Event.ID())
+		c.fail(StaleNotOrdered, "round %d orders the stale event %v", round, o.Event.ID())
 	}
 	f.ordered, c.resumed = true, c.resumed || f.anew
 	for _, p := range f.parents {
@@ -119,7 +119,7 @@ func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
 		}
 	}
 	if o.Time <= c.last {
-		c.fail(TimesIncrease, "round %d: %d after %d", round, o.Time, c.last)
+		c.fail(TimesIncrease, "round %d: consensus time %d follows %d", round, o.Time, c.last)
 	}
 	c.timeInRange(f, o.Time)
 	c.last = o.Time + int64(max(0, o.Event.Transactions()-1))*1000
@@ -127,7 +127,7 @@ func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
 	c.w.addToTrace('o', int(round), 0, id[:])
 }
 
-// decidedAncient returns the ancient threshold before the round that is being added.
+// decidedAncient returns the birth round below which events were ancient before the round that is being added.
 func (c *checker) decidedAncient() uint64 {
 	if len(c.decided) < 2 {
 		return 1
@@ -135,9 +135,9 @@ func (c *checker) decidedAncient() uint64 {
 	return c.decided[len(c.decided)-2].Ancient
 }
 
-// timeInRange checks that a consensus time lies within the times at which correct nodes first built on the event, unless it
-// was raised to follow the previous transaction. The check is skipped if nodes may lose their own events, because such a node
-// builds on the event again later.
+// timeInRange checks that an event's consensus time lies within the times at which correct nodes first created a descendant of it, unless
+// the time was raised to follow the previous transaction. The check is skipped if nodes may lose their own events, because such a node
+// creates a first descendant again later.
 func (c *checker) timeInRange(f *eventInfo, t int64) {
 	if c.w.sc.forgets() || c.w.lost && c.number == 0 {
 		return
@@ -149,7 +149,7 @@ func (c *checker) timeInRange(f *eventInfo, t int64) {
 		}
 	}
 	if t < lo || t > max(hi, c.last+1000) {
-		c.fail(TimeInRange, "%v at %d, acknowledged from %d to %d, after %d", f.event.ID(), t, lo, hi, c.last)
+		c.fail(TimeInRange, "event %v has time %d; correct nodes got it from %d to %d; previous time %d", f.event.ID(), t, lo, hi, c.last)
 	}
 }
 
@@ -157,16 +157,16 @@ func (c *checker) timeInRange(f *eventInfo, t int64) {
 func (c *checker) recordStale(l *nodeRecord, e *event.Event) {
 	f := c.events[e.ID()]
 	if f == nil {
-		c.fail(StaleIsHeld, "node %d has a stale event that it never took in", l.host.index)
+		c.fail(StaleIsHeld, "node %d has a stale event that it never inserted", l.host.index)
 		return
 	}
 	f.stale = true
 	if f.ordered {
-		c.fail(StaleNotOrdered, "to node %d %v is stale", l.host.index, e.ID())
+		c.fail(StaleNotOrdered, "node %d finds event %v stale, but it was ordered", l.host.index, e.ID())
 	}
 }
 
-// rejoin resets the checker's record of a restarted node to what is on its disk. The node may not have sent all of these events.
+// rejoin resets the checker's record of a restarted node to the events on its disk. The node may not have sent all of them.
 func (c *checker) rejoin(h *host, f *diskEvents) {
 	l, s := h.log, h.disk.snapshot()
 	before := l.persisted
@@ -195,8 +195,8 @@ func (c *checker) rejoin(h *host, f *diskEvents) {
 	l.born = 0
 }
 
-// dropUnwritten drops the intermediate results that a crashed node computed from events that it had not written. This only matters
-// in a single-node cluster. In larger ones nothing is decided before other members have the events.
+// dropUnwritten drops the election results that a crashed node computed from events that it had not written. This only matters in a
+// single-node cluster. In larger ones nothing is decided before other members have the events.
 func (c *checker) dropUnwritten() {
 	if c.w.sc.Members == 1 {
 		clear(c.strong)
@@ -242,6 +242,6 @@ func (c *checker) applied(h *host) {
 		if h.state.decided() || c.w.before != nil {
 			invariant = OneStream
 		}
-		c.fail(invariant, "node %d after round %d", h.index, at)
+		c.fail(invariant, "node %d has the wrong state after round %d", h.index, at)
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// Nodes take checkpoints like the daemon does. When a checkpoint is due and a round with a snapshot is decided, the log
-// starts a new segment before the events of that driver.Ready are written, so that the segment continues the snapshot. After
-// the round was applied, the state is added. Some time later the checkpoint is committed in the steps of store.Commit.
-// The process may crash between any two steps and at each disk write.
+// Nodes take checkpoints like the daemon does. When a checkpoint is due and a round with a snapshot is decided, the log starts a new
+// segment before the events of that driver.Ready are written, so that the segment holds everything after the snapshot. When the round has
+// been applied, the state is added to the checkpoint. Some time later the checkpoint is committed in the steps of store.Commit. The process
+// may crash between any two steps and at each disk write.
 
 // rotate begins a new segment if a checkpoint is due and one of the rounds in Ready has a snapshot. It returns false if the
 // process crashes or the write fails.
@@ -89,7 +89,7 @@ type snapshotVotes struct {
 	voters map[int]bool // the members that have voted
 }
 
-// certify records that a node has applied the round of a snapshot.
+// certify records a node's vote for the snapshot of a round that it has applied, and checks that all nodes have the same snapshot.
 func (c *checker) certify(h *host, s *driver.Snapshot) {
 	if h.number < c.number {
 		return
@@ -105,7 +105,7 @@ func (c *checker) certify(h *host, s *driver.Snapshot) {
 			c.snapshotVotes[s.Round] = v
 		}
 		if anchor != v.anchor {
-			c.fail(AnchorsAgree, "node %d has another anchor than others of round %d", h.index, s.Round)
+			c.fail(AnchorsAgree, "node %d differs from the others in its snapshot of round %d", h.index, s.Round)
 		}
 	}
 	v.voters[h.index] = true
@@ -142,7 +142,7 @@ func (w *World) checkpointSource(h *host) *host {
 	return nil
 }
 
-// adopt installs another node's checkpoint together with this node's last event, and restarts from it.
+// adopt installs the checkpoint of the node giver, together with this node's last event, and restarts from it.
 func (h *host) adopt(giver *host) {
 	anchor, _ := h.w.check.certified(giver.disk.round)
 	s, err := giver.disk.snapshot().Adopt(h.w.sc.Members, anchor)
@@ -168,7 +168,7 @@ func (h *host) adopt(giver *host) {
 	h.disk.stop(false)
 }
 
-// lastBy returns the member's event with the highest number, or nil.
+// lastBy returns the member's event with the highest sequence number, or nil.
 func lastBy(member int, events []*event.Event) *event.Event {
 	var last *event.Event
 	for _, e := range events {

@@ -6,9 +6,9 @@ import "math/rand/v2"
 type Clocks struct {
 	Skew    int64   // clocks are off by up to this, in ns
 	Steps   bool    // clocks also jump forwards and backwards
-	Drift   float64 // clocks gain or lose up to this share of the time that passes
+	Drift   float64 // clocks gain or lose up to this fraction of the time that passes
 	Freezes bool    // clocks stop for a while now and then
-	Wrong   int     // number of members, the last ones, whose clocks are an hour ahead
+	Wrong   int     // this many members, the last in the address book, have clocks that are an hour ahead
 }
 
 // clockKinds generate scenarios with faulty clocks.
@@ -28,7 +28,7 @@ var clockKinds = []kind{
 // hour is an hour in ns.
 const hour = 3600e9
 
-// clock is a node's clock, relative to the time of the world.
+// clock is a node's clock, defined by its deviation from the simulation's virtual time.
 type clock struct {
 	skew  int64   // how far it is ahead, in ns
 	drift float64 // fraction of the elapsed time that it gains
@@ -47,7 +47,7 @@ func (w *World) newClock(index int) clock {
 	return c
 }
 
-// at returns what the clock shows at a virtual time.
+// at returns the clock's reading at a virtual time.
 func (c *clock) at(now int64) int64 {
 	if c.still > 0 {
 		return c.still

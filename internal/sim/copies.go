@@ -10,13 +10,13 @@ import (
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// Copies has the parameters of a restore from old copies. The nodes' disks are copied one after the other under load. Then all
-// disks are lost, and every node starts from one of its copies. See package epoch.
+// Copies has the parameters of a restore from old copies. The nodes' disks are copied one after the other while clients submit
+// transactions. Then all disks are lost, and every node starts from one of its copies. See package epoch.
 type Copies struct {
 	Copied      int    // number of copies of each node; 0: the disks are not lost
 	Apart       int64  // maximum extra time between two copies, once all nodes have made progress
 	Images      bool   // the copies are disk images: a node does not know that it starts from a copy
-	MayMiss     bool   // the last member only starts after the others have recovered without it
+	MayMiss     bool   // one node only starts after the others have recovered without it
 	Stance      Stance // how faulty members behave during recovery
 	Answer      int    // maximum number of events per message while nodes exchange events from the copies; 0: the default
 	RestoredBug RestoredBug
@@ -27,7 +27,7 @@ type Stance int
 
 // Stances of faulty members.
 const (
-	Agreeable Stance = iota // reports the state of the most advanced member
+	Agreeable Stance = iota // reports the same state as the member that has decided the most rounds
 	Mute                    // sends no reports
 	Restless                // reports another state each time
 )
@@ -103,8 +103,8 @@ func (w *World) scheduleCopies() {
 	}
 }
 
-// copyNext copies the next node as soon as it has an event of each other node that earlier copies lack, so that the copies are
-// of different times.
+// copyNext copies the next node's disk as soon as that disk has, from each correct member, an event that earlier copies lack. So the copies
+// are from different times.
 func (w *World) copyNext() {
 	switch {
 	case slices.ContainsFunc(w.check.logs, func(l *nodeRecord) bool { return l.host.leaving > 0 }):
@@ -136,7 +136,7 @@ func (w *World) hasNewEventsOfAll(l *nodeRecord) bool {
 	return !slices.ContainsFunc(w.check.logs, func(o *nodeRecord) bool { return known[o.host.index] <= o.copied })
 }
 
-// known returns the number of the last event of each correct member that the node has written in this epoch.
+// known returns the sequence number of each correct member's last event on the node's disk. The events in held are not written yet.
 func (l *nodeRecord) known(held []*event.Event) []uint64 {
 	c := l.host.w.check
 	known, found := make([]uint64, len(c.chains)), 0
@@ -152,11 +152,11 @@ func (l *nodeRecord) known(held []*event.Event) []uint64 {
 // Moments at which a node is stopped to be copied.
 const (
 	anyMoment  = 1 + iota
-	afterEvent // it has written an event that it has sent to nobody
+	afterEvent // just after the node has written an event of its own that it has not sent yet
 )
 
-// stopForCopy stops the node if it is to be copied now, and restarts it soon. The argument says whether it has just written its own
-// events.
+// stopForCopy stops the node and copies its disk if that is due now, and restarts it soon. It reports whether it did. The argument own says
+// whether the node has just written events of its own.
 func (h *host) stopForCopy(own bool) bool {
 	if h.leaving == 0 || h.leaving == afterEvent && !own {
 		return false
@@ -169,7 +169,7 @@ func (h *host) stopForCopy(own bool) bool {
 	return true
 }
 
-// copy copies the node's disk. Events that were not written yet are missing.
+// copy copies the node's disk. The events in held were not written yet, and are missing from the copy.
 func (h *host) copy(held []*event.Event) {
 	for _, l := range h.w.check.logs {
 		l.copied = l.own
@@ -234,7 +234,7 @@ func (w *World) loseAllDisks() {
 	w.after(at, w.restored)
 }
 
-// restored runs when all nodes have started from copies. It schedules the operators' help and the check that ordering resumes.
+// restored runs when all nodes have started from copies. It schedules the operators' action (giveUp) and the check that ordering resumes.
 func (w *World) restored() {
 	w.after(giveUpAfter, w.giveUp)
 	w.after(restoredWithin, func() {
@@ -244,8 +244,8 @@ func (w *World) restored() {
 	})
 }
 
-// resumed reports whether the cluster orders events that were made since the loss. Before that it may decide some rounds with
-// events that faulty members have kept.
+// resumed reports whether the cluster has ordered an event that was made since the disks were lost. Before that it may decide some rounds
+// with events that faulty members have kept.
 func (w *World) resumed() bool { return w.check.resumed }
 
 // giveUp tells the waiting nodes, as operators would, to recover without the members that block them. It repeats until ordering resumes,
@@ -274,8 +274,8 @@ func (w *World) giveUp() {
 	}
 }
 
-// messageLimit returns the node's limit of events per message; 0 is the default. The scenario's limit only applies during recovery,
-// because it would be too low under load.
+// messageLimit returns the node's limit of events per message; 0 is the default. Copies.Answer only applies during recovery, because it
+// would be too low for normal traffic.
 func (h *host) messageLimit() int {
 	if h.w.lost && h.number == 0 {
 		return h.w.sc.Answer

@@ -5,10 +5,10 @@ import "math/rand/v2"
 // Crashes has the parameters of crashes and disk faults. The affected members are otherwise correct. Members that never
 // return count as faulty: together with the Byzantine members they are at most f.
 type Crashes struct {
-	Stopped int  // number of members, the first ones after the Byzantine ones, that stop and never return
-	Dead    int  // number of members, the last ones, that never start
+	Stopped int  // this many members stop and never return; they follow the Byzantine ones in the address book
+	Dead    int  // this many members, the last in the address book, never start
 	Late    bool // nodes start at different times
-	Found   bool // nodes with empty disks start one by one, many seconds apart
+	Found   bool // the cluster is founded: nodes with empty disks start one by one, many seconds apart
 
 	Kill          float64 // probability of a crash at each point between writing, sending and applying
 	KillAt        int     // a node crashes at the KillAt-th such point, counted over all nodes; 0: never
@@ -47,8 +47,8 @@ const (
 	NoDiskBug       DiskBug = iota
 	WritesLate              // events are only written together with the next ones
 	CommitsUnsynced         // a checkpoint is committed before the log up to it is synced
-	RotatesLate             // the new segment starts after the events that came with the checkpoint's snapshot
-	TrimsTooFar             // a checkpoint removes the segment that continues it
+	RotatesLate             // the new segment starts after the events of the driver.Ready that has the checkpoint's snapshot
+	TrimsTooFar             // committing a checkpoint also removes the segment that follows the checkpoint
 )
 
 // forgets reports whether a disk may lose events that its node has sent to others.
@@ -70,7 +70,7 @@ var crashKinds = []kind{
 	{"left behind", 1, leftBehind},
 	{"full disk", 1, fullDisk},
 	{"slow apply", 1, slowApply},
-	{"founding", 0, founding}, // weight 0, so that Random keeps the kinds of existing seeds
+	{"founding", 0, founding}, // weight 0: Random never draws it, so that existing seeds keep their scenarios
 }
 
 // cluster randomly chooses the number of members and how they write to their disks.
@@ -140,7 +140,7 @@ func outage(s *Scenario, r *rand.Rand) {
 	s.Span = outageBefore + s.Outage
 }
 
-// leftBehind keeps a node away until the others no longer have what it missed.
+// leftBehind keeps a node down until the others no longer have the events that it missed.
 func leftBehind(s *Scenario, r *rand.Rand) {
 	s.cluster(r)
 	s.Gap = 2e9
@@ -149,8 +149,8 @@ func leftBehind(s *Scenario, r *rand.Rand) {
 	s.Kill, s.Down, s.Away, s.Kept = 0.01, 1, 20e9, 16
 }
 
-// slowApply makes applying slower than deciding, with crashes. A node without a checkpoint applies everything again after each
-// start, so it must run long enough to make progress.
+// slowApply makes applying rounds slower than deciding them, and adds crashes. A node without a checkpoint applies all rounds again after
+// each start, so crashes are then made rare enough for it to make progress.
 func slowApply(s *Scenario, r *rand.Rand) {
 	s.restarts(r, Spared)
 	s.Apply = 20 * s.Delay

@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// minDowntime is the shortest time in ns that a node with a damaged disk is down. In that time everything that it sent to any
-// node reaches all.
+// minDowntime is the shortest time in ns that a node with a damaged disk is down. In that time, every event that it has sent to at least
+// one node reaches all nodes.
 const minDowntime = 3e9
 
 // outageBefore is the latest time at which an outage begins, in ns from the start.
@@ -64,7 +64,7 @@ func (w *World) mayCrash() bool {
 	return down < w.sc.Down
 }
 
-// crashAndRestart ends the process, and restarts it after a while with what is left on its disk.
+// crashAndRestart ends the process, damages its disk as Crashes.Fate says, and restarts it after a while.
 func (h *host) crashAndRestart() {
 	if !h.started || h.crashed {
 		return
@@ -190,8 +190,8 @@ func (h *host) fetchCheckpoint() {
 	})
 }
 
-// Pauses has the parameters of paused processes, as after SIGSTOP or on an overloaded machine. Every PauseGap ns, one
-// correct node after another is paused for Pause ns.
+// Pauses has the parameters of paused processes, as after SIGSTOP or on an overloaded machine. Every PauseGap ns, a random correct node is
+// paused for Pause ns.
 type Pauses struct {
 	Pause, PauseGap int64
 }

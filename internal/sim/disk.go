@@ -13,9 +13,9 @@ import (
 	"github.com/foxmq/foxmq/internal/store/faultfs"
 )
 
-// disk is the disk of a simulated node. It has the store's real log, on files with the faults of the scenario, and a
-// checkpoint. The checkpoint's snapshot (base) is stored in the log. Its state, for which the store uses another file format,
-// is simulated and replaced as a whole.
+// disk is the disk of a simulated node. It holds a real store.Log, on simulated files with the faults of the scenario, and a checkpoint.
+// The checkpoint's consensus snapshot (base) is stored in the log. The checkpoint's state, for which the real store has another file
+// format, is only kept in memory and replaced as a whole.
 type disk struct {
 	files  *faultfs.FS
 	synced bool       // each Append is synced before it returns
@@ -23,7 +23,7 @@ type disk struct {
 	log    *store.Log // nil until open
 	checkpoint
 	expected
-	held   []*event.Event // events that are only written together with the next urgent ones
+	held   []*event.Event // events whose write is delayed until the next urgent write; see append
 	full   bool           // writing fails now and then, or always
 	buffer []byte         // reused for encoding snapshots
 	late   []store.Record // records that the bug WritesLate has not written yet
@@ -32,8 +32,8 @@ type disk struct {
 	domain event.Domain   // signature domain of that epoch
 }
 
-// checkpoint is what a node starts from: the state after a round, the driver's snapshot of that round, and the segment with
-// which the log continues.
+// checkpoint is the data from which a node starts: the state after a round, the driver's snapshot of that round, and the segment with which
+// the log continues.
 type checkpoint struct {
 	round   uint64 // 0 means no checkpoint: the log has all events since the beginning
 	base    *driver.Snapshot
@@ -102,7 +102,7 @@ func (d *disk) oldest() uint64 {
 	return s.Segment + 1 - uint64(s.Segments)
 }
 
-// append writes events to the log together. Like Store.Append, it delays events that are not urgent if each write is synced.
+// append writes events to the log in one write. Like Store.Append, if each write is synced it delays the events until one is urgent.
 func (d *disk) append(events []*event.Event, urgent bool) error {
 	if d.synced && !urgent {
 		d.held = append(d.held, events...)
@@ -131,7 +131,7 @@ func (d *disk) write(events []*event.Event) error {
 	return err
 }
 
-// flush syncs the log, as the store does at each interval.
+// flush syncs the log, as the real store does periodically.
 func (d *disk) flush() error {
 	err := d.log.SyncThrough(math.MaxUint64)
 	d.flushed(err)
@@ -189,7 +189,7 @@ func (d *disk) trim() error {
 	return err
 }
 
-// install replaces everything on the disk with another node's checkpoint. Crashes in between are tested by package store.
+// install replaces everything on the disk with another node's checkpoint. Package store tests crashes in the middle of this step.
 func (d *disk) install(c checkpoint) error {
 	if _, err := d.open(); err != nil {
 		return err

@@ -30,7 +30,7 @@ func (h *host) newDisk() disk {
 	return d
 }
 
-// openDisk reads the disk of a starting process. That may reveal a violation or crash the process.
+// openDisk reads the disk of a starting process. It returns false if the process crashes meanwhile or an invariant is violated.
 func (h *host) openDisk() (f diskEvents, ok bool) {
 	h.watchDisk()
 	f, err := h.disk.open()
@@ -79,7 +79,7 @@ func (h *host) crashedInIO() bool {
 	return true
 }
 
-// flushLater syncs what was written after a while.
+// flushLater schedules a sync of the log after flushGap, unless each write is synced or a sync is already scheduled.
 func (h *host) flushLater() {
 	if h.w.sc.Sync || h.flushing {
 		return

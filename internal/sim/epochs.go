@@ -31,11 +31,11 @@ type epochState struct {
 	domain   event.Domain // domain of that epoch
 	recovery *epoch.Recovery
 	report   event.RecoveryReport // its latest recovery report
-	begins   bool                 // it may make events although it has lost some
+	begins   bool                 // it may create events although it has lost some of its earlier ones
 	checks   uint64               // number of scheduled recovery checks; only the latest one runs
 }
 
-// memberKeys returns the keys with which members sign their recovery reports. They are the same in all worlds.
+// memberKeys returns the keys with which members sign their recovery reports. They are the same in all runs.
 var memberKeys = sync.OnceValues(func() (private []*ecdsa.PrivateKey, public []*ecdsa.PublicKey) {
 	for i := range event.MaxMembers {
 		seed := sha256.Sum256([]byte{byte(i), byte(i >> 8)})
@@ -109,7 +109,7 @@ func (h *host) dropAfterEpochEnd(rounds []consensus.Round) []consensus.Round {
 	return rounds
 }
 
-// hold keeps the driver from making events until the node knows which events it has lost, and longer if the epoch may have to
+// hold keeps the driver from creating events until the node knows whether it has lost any of its own, and longer if the epoch may have to
 // end.
 func (h *host) hold() {
 	if h.w.before != nil {
@@ -168,8 +168,8 @@ func (h *host) updateReport() (s event.RecoveryReport, concerned bool) {
 	return s, h.recovery.Concerned(now)
 }
 
-// endEpochLater ends the epoch if all members have sealed this node's state, that is, promised to begin the next epoch with it. It
-// first leaves time for the node's own seal to reach them.
+// endEpochLater ends the epoch if all members have sealed this node's state, that is, promised to begin the next epoch with it. It first
+// waits for a while, so that this node's own promise can reach them.
 func (h *host) endEpochLater(told event.RecoveryReport) {
 	life := h.life
 	h.w.after(reportGap/2, func() {
@@ -182,8 +182,8 @@ func (h *host) endEpochLater(told event.RecoveryReport) {
 	})
 }
 
-// urgent reports whether events must be synced at once: own events, and all events that lead to a state that the node is about to
-// seal. If a peer has returned own events that the node had lost, it records that on disk first.
+// urgent reports whether events must be synced at once. That applies to events that the node has just created, and to all events while it
+// is about to seal its state. If a peer has returned events that the node had created and lost, urgent first records that on disk.
 func (h *host) urgent(events []*event.Event) bool {
 	made := slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == h.index })
 	if h.recovery == nil || h.driver.Started() {
@@ -195,7 +195,7 @@ func (h *host) urgent(events []*event.Event) bool {
 	return h.recovery.Sealing()
 }
 
-// saveRecoveryFlags stores what the node must know after a restart.
+// saveRecoveryFlags stores on disk whether the node has lost events of its own, and whether it has sealed its state.
 func (h *host) saveRecoveryFlags(forgotten, sealed bool) {
 	if h.notes.Forgotten != forgotten || h.notes.Sealed != sealed {
 		h.notes.Forgotten, h.notes.Sealed = forgotten, sealed
@@ -203,7 +203,7 @@ func (h *host) saveRecoveryFlags(forgotten, sealed bool) {
 	}
 }
 
-// self returns this node's state for recovery. A faulty member bases it on the reports of the others.
+// self returns this node's state for its recovery report. A faulty member bases that state on the reports of the others.
 func (h *host) self() (me epoch.Self) {
 	if !h.correct {
 		return h.w.furthest()
@@ -221,7 +221,7 @@ func (h *host) self() (me epoch.Self) {
 	return me
 }
 
-// furthest returns the report of the most advanced waiting member.
+// furthest returns the round and state of the correct member that has decided the most rounds, among those that wait for a new epoch.
 func (w *World) furthest() (me epoch.Self) {
 	w.eachHost(func(h *host) {
 		if s := &h.report; h.correct && s.Waits && s.Round >= me.Round {
@@ -253,8 +253,8 @@ func (h *host) askAll(s event.RecoveryReport) {
 	}
 }
 
-// request exchanges reports with one peer. A peer in a later epoch answers with the signed proofs (links) of the epoch changes that
-// lead to it.
+// request exchanges reports with one peer. A peer in a later epoch answers with the signed proofs (links) of the epoch changes that lead to
+// that epoch.
 func (h *host) request(peer *host, s event.RecoveryReport) {
 	w, number, life, peerLife := h.w, h.number, h.life, peer.life
 	w.net.carry(h.index, peer.index, func() {
@@ -305,7 +305,7 @@ func (h *host) followLinks(links []epoch.Link) {
 	_, public := memberKeys()
 	next, err := h.notes.Follow(links, public[:h.w.sc.Members], event.Domain{})
 	if err != nil {
-		h.w.check.fail(OneEpoch, "node %d is shown links that lead nowhere: %v", h.index, err)
+		h.w.check.fail(OneEpoch, "node %d receives invalid proofs of epoch changes: %v", h.index, err)
 		return
 	}
 	h.disk.notes = next.Append(nil)
@@ -338,7 +338,7 @@ func (h *host) beginNextEpoch() {
 	w.say("%s begins epoch %d after round %d", picture.Name(h.index), h.number+1, state.round)
 }
 
-// restartOnEmptyDisk restarts the process on a disk that only has the given notes.
+// restartOnEmptyDisk restarts the process on a new disk that only holds the given encoded epoch.Notes, epoch number and domain.
 func (h *host) restartOnEmptyDisk(notes []byte, number uint64, domain event.Domain) {
 	h.crash()
 	full := h.disk.full

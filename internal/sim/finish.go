@@ -8,11 +8,10 @@ import (
 )
 
 const (
-	// loadTime bounds, in virtual ns, how long a run may take to decide its rounds under load.
+	// loadTime bounds, in virtual ns, how long a run may take to decide Scenario.Rounds rounds while clients submit transactions (the load).
 	loadTime = 300e9
-	// drainRounds is the bound in the liveness invariant: every submitted transaction is ordered within this many rounds after the
-	// last fault. The limit leaves time for an event to become stale in a partition, and for its transactions' second
-	// attempt.
+	// drainRounds is the bound in the liveness invariant: every submitted transaction is ordered within this many rounds after the last fault.
+	// The limit leaves time for an event to become stale in a partition, and for its transactions to be submitted and ordered again.
 	drainRounds = 80
 	// drainTime is the same limit in virtual ns.
 	drainTime = 120e9
@@ -40,14 +39,14 @@ func (w *World) scheduleEnd() {
 			}
 			last.drain(last.check.rounds()+drainRounds, w.now+drainTime)
 		case w.now > startTime+loadTime+w.sc.Outage:
-			w.check.fail(last.livenessInvariant(), "%d rounds under load: %s", last.check.rounds(), last.describe())
+			w.check.fail(last.livenessInvariant(), "only %d rounds were decided in time: %s", last.check.rounds(), last.describe())
 		default:
 			w.scheduleEnd()
 		}
 	})
 }
 
-// drain waits until everything that correct nodes submitted has taken effect at all of them.
+// drain waits until all transactions of correct nodes have taken effect at all of them. The run fails after the given round or deadline.
 func (w *World) drain(round uint64, deadline int64) {
 	switch {
 	case w.drained():
@@ -58,7 +57,7 @@ func (w *World) drain(round uint64, deadline int64) {
 		w.idle(tries)
 		return
 	case w.check.rounds() > round || w.now > deadline:
-		w.check.fail(w.livenessInvariant(), "not all is ordered after healing: %s", w.describe())
+		w.check.fail(w.livenessInvariant(), "transactions are still unordered after the faults ended: %s", w.describe())
 		return
 	}
 	w.after(10*w.sc.Delay, func() { w.drain(round, deadline) })

@@ -16,7 +16,7 @@ type host struct {
 	localClock   clock // the node's own clock, which may be wrong
 	started      bool
 	crashed      bool
-	life         int         // number of crashes so far; scheduled actions of an earlier process check it
+	life         int         // number of crashes so far; lets actions scheduled before a crash see that they are void
 	stuck        bool        // it cannot write because its disk is full
 	flushing     bool        // a sync is scheduled
 	returns      bool        // it has crashed and will start again
@@ -24,7 +24,7 @@ type host struct {
 	fetching     bool        // it cannot catch up from events, and is looking for a checkpoint
 	connected    []bool      // by member: connected, as far as the driver knows
 	audience     []bool      // by member: it exchanges messages with that member; nil: with all
-	liar         *liar       // nil unless it is a Byzantine member with a scheme
+	liar         *liar       // nil unless it is a Byzantine member that follows a scheme (see byzantine_node.go)
 	timer        uint64      // number of timers set; only the last one fires
 	log          *nodeRecord // the checker's record of this node
 	disk         disk
@@ -40,8 +40,8 @@ type host struct {
 	program      program
 	copies       []diskCopy // copies of its disk
 	leaving      int        // anyMoment or afterEvent if it is to be stopped and copied, else 0
-	away         bool       // its machine has not joined this member list yet, or has moved to a later one
-	incarnation  uint64     // carried over from the previous member list; 0 if none
+	away         bool       // the node has not joined this world's member list yet, or has moved on; see members.go
+	incarnation  uint64     // its driver.Incarnation, if carried over from the previous member list; else 0
 	epochState
 	switchState
 }
@@ -128,7 +128,7 @@ func (h *host) config() driver.Config {
 	}
 }
 
-// up reports whether the node runs and can do something.
+// up reports whether the node is running and not blocked by a full disk.
 func (h *host) up() bool { return h.started && !h.crashed && !h.stuck }
 
 // receivesFrom reports whether messages from the member reach this host.
@@ -158,7 +158,7 @@ func (h *host) connectAll() {
 	}
 }
 
-// connect tells the driver whether a peer can be reached. A member that has crashed cannot.
+// connect tells the driver whether a peer can be reached. A peer that has crashed is never reported as reachable.
 func (h *host) connect(peer int, up bool) {
 	m := &h.w.members[peer]
 	if up && m.puppet == nil && m.hosts[0].crashed {

@@ -28,8 +28,8 @@ func (h *host) dies() bool {
 	return w.points == w.sc.KillAt || w.sc.Kill > 0 && w.chance(w.sc.Kill) && w.mayCrash()
 }
 
-// write appends the driver's new events to the log before the node acts on them. It returns false if the process
-// crashes or the write fails. After a failed write, the node does nothing until it succeeds.
+// write appends the driver's new events to the log before the node acts on them. It returns false if the process crashes or the write
+// fails. After a failed write, the node does nothing until a retry succeeds.
 func (h *host) write(events []*event.Event) bool {
 	if !h.correct {
 		return true

@@ -57,45 +57,45 @@ const (
 	NewListOrders     = "the new list orders"
 )
 
-// Invariants lists all invariants. Those with number 0 concern a single node, and the others depend on them.
+// Invariants lists all invariants, in the terms of docs/consensus.md. Those with number 0 concern a single node; the rest rely on them.
 var Invariants = []Invariant{
-	{1, Agreement, "what correct nodes order, with times and judges, are prefixes of one log"},
+	{1, Agreement, "the events that each correct node orders, with times and judges, are a prefix of one common log"},
 	{1, RoundsInOrder, "rounds are decided one after the other"},
-	{2, MatchesReference, "the engine says what the reference implementation says"},
-	{3, AnyArrival, "one graph, in whichever order its events come, gives one log"},
+	{2, MatchesReference, "the engine has the same results as the reference implementation"},
+	{3, AnyArrival, "a graph gives the same log in whichever order its events arrive"},
 	{4, RoundsRise, "an event's round is not below those of its parents"},
-	{5, FameHolds, "a candidate decided by any node in one way is decided by none in the other"},
-	{6, EnoughJudges, "a round has judges of a supermajority, one of each creator"},
-	{7, FullTally, "every tally counts the votes of a supermajority"},
-	{8, OneBranch, "of one creator's witnesses of a round only one is strongly seen, by whomever"},
+	{5, FameHolds, "no two nodes decide the fame of a witness differently"},
+	{6, EnoughJudges, "the judges of a round come from a supermajority of members, at most one from each"},
+	{7, FullTally, "a voter that counts votes counts those of a supermajority"},
+	{8, OneBranch, "if a member has several witnesses in a round, at most one of them is strongly seen by any event"},
 	{9, ParentFirst, "a parent comes before its child in the order"},
 	{9, TimesIncrease, "consensus times strictly increase"},
-	{10, TimeInRange, "a consensus time lies among the times of correct nodes"},
-	{11, OrderedOnce, "an event is ordered once"},
-	{11, OrderedIsHeld, "what is ordered is what some correct node has taken in"},
-	{11, StaleNotOrdered, "an event that is stale to one correct node is ordered by none"},
-	{11, StaleIsHeld, "what is stale to a node it has taken in"},
-	{11, EffectOnce, "a transaction takes effect once for each time that a client submitted it"},
-	{11, StateFollowsLog, "what a node applied, through any crash, is what the one log says"},
+	{10, TimeInRange, "an event's consensus time lies between the times at which correct nodes first had it"},
+	{11, OrderedOnce, "an event is ordered at most once"},
+	{11, OrderedIsHeld, "every ordered event has been inserted by a correct node"},
+	{11, StaleNotOrdered, "an event that one correct node finds stale is ordered by no correct node"},
+	{11, StaleIsHeld, "a node only reports events as stale that it has inserted"},
+	{11, EffectOnce, "a transaction takes effect at most once for each time that a client submitted it"},
+	{11, StateFollowsLog, "a node's applied state matches the common log, even after crashes"},
 	{11, AllFollow, "when the machine rises to a level, no older program can start on a correct node's disk"},
-	{12, AncientRises, "the ancient threshold never falls"},
-	{13, RestoredAlike, "a node started from a snapshot equals one that ran on"},
-	{13, AnchorsAgree, "of a round correct nodes have one snapshot to certify"},
-	{14, NoBranch, "a correct node never branches"},
-	{15, BoundedMemory, "what a node holds stays under its bounds"},
-	{16, OneTrace, "one seed gives one trace"},
-	{17, Liveness, "when faults have healed, what correct nodes submitted is ordered within K rounds"},
-	{18, Idle, "with nothing to order no events are made; one transaction is ordered, and then none again"},
-	{19, OneList, "nobody decides under two lists: a domain has one list, and a list one successor, which correct members approved"},
+	{12, AncientRises, "the birth round below which events are ancient never falls"},
+	{13, RestoredAlike, "a node started from a snapshot decides the same rounds as one that kept running"},
+	{13, AnchorsAgree, "all correct nodes compute the same hash (anchor) for the snapshot of a round"},
+	{14, NoBranch, "a correct node never forks"},
+	{15, BoundedMemory, "the number of events that a node holds stays within the bounds in check.go"},
+	{16, OneTrace, "two runs with the same seed take the same steps"},
+	{17, Liveness, "after the faults have ended, all transactions of correct nodes are ordered within a bounded number of rounds"},
+	{18, Idle, "an idle cluster creates no events; it orders a single new transaction, and then is idle again"},
+	{19, OneList, "no two member lists share a signature domain, and each list has one successor, approved by correct members"},
 	{20, OneStream, "the stream has no gap, repetition or fork across a change of members"},
-	{21, NewListOrders, "when faults have healed, all correct members of the last list have come to it, and it orders"},
-	{0, TakenInOnce, "a node takes an event in once"},
-	{0, PersistBeforeSend, "a node sends what it has written"},
-	{0, Incarnation, "a node's incarnation is its first own event after its boot"},
-	{0, LogHolds, "a log gives back what was written, without a gap, and all that cannot have been lost"},
-	{0, FoundedByAll, "no event is made before all members have started, where their disks are empty"},
-	{0, OneEpoch, "nobody makes an event in an epoch that it has sealed, and none is decided in when the next has begun"},
-	{0, NothingLost, "an epoch begins with all that its members had applied"},
+	{21, NewListOrders, "after the faults have ended, all correct members of the last member list have joined it and order transactions"},
+	{0, TakenInOnce, "a node inserts each event at most once"},
+	{0, PersistBeforeSend, "a node only sends events that it has written to disk"},
+	{0, Incarnation, "the number of a node's run (incarnation) derives from the first event that it creates after a start"},
+	{0, LogHolds, "a reopened log has the written events without a gap, including all that no fault can have removed"},
+	{0, FoundedByAll, "in a new cluster with empty disks, no event is created before all members have started"},
+	{0, OneEpoch, "no node creates an event after promising to end the epoch, and no round is decided in an epoch that has ended"},
+	{0, NothingLost, "a new epoch's state includes every round that the members who agreed on it had applied"},
 	{0, NoPanic, "nothing panics"},
 }
 
@@ -135,7 +135,7 @@ type ballot struct {
 	candidate event.ID
 }
 
-// witnessKey identifies the witness of a creator and round. Witnesses depend on the pending round, so that is part of the key.
+// witnessKey identifies a member's witness (first event) of a round. Witnesses change when a round is decided, so pending is in the key.
 type witnessKey struct {
 	pending uint64
 	round   int64
@@ -152,14 +152,14 @@ func (o observer) StronglySeen(pending uint64, round int64, w *event.Event) {
 	case !known:
 		c.strong[at] = id
 	case other != id:
-		c.fail(OneBranch, "at node %d %v of round %d is, elsewhere %v", o.h.index, id, round, other)
+		c.fail(OneBranch, "node %d strongly sees witness %v of round %d, but %v was strongly seen before", o.h.index, id, round, other)
 	}
 }
 
 // Tally implements consensus.Observer.
 func (o observer) Tally(voter *event.Event, electors int) {
 	if o.h.correct && electors < quorum(o.h.w.sc.Members) {
-		o.h.w.check.fail(FullTally, "at node %d %v has %d electors", o.h.index, voter.ID(), electors)
+		o.h.w.check.fail(FullTally, "at node %d, voter %v counts only %d votes", o.h.index, voter.ID(), electors)
 	}
 }
 
@@ -174,13 +174,13 @@ func (o observer) Fame(pending uint64, candidate *event.Event, famous bool, dist
 	case !known:
 		c.fame[on] = famous
 	case before != famous:
-		c.fail(FameHolds, "at node %d the fame of %v in round %d is %v, elsewhere %v", o.h.index, on.candidate,
+		c.fail(FameHolds, "at node %d, witness %v of round %d has famous=%v, but elsewhere %v", o.h.index, on.candidate,
 			pending, famous, before)
 	}
 }
 
-// elections records, for each round and candidate, how many rounds later the deciding vote was cast. If nodes differ in that,
-// the lowest number counts.
+// elections records, for each round and candidate, the distance in rounds from the candidate to the voter that decided it. If nodes differ,
+// the lowest distance counts.
 type elections map[uint64]map[event.ID]int64
 
 func (l elections) note(round uint64, candidate event.ID, distance int64) {
@@ -192,7 +192,7 @@ func (l elections) note(round uint64, candidate event.ID, distance int64) {
 	}
 }
 
-// distances returns the number of rounds by how many rounds later the vote was cast that decided their last candidate.
+// distances returns a histogram: element d is the number of rounds whose last candidate was decided by a vote d rounds later.
 func (l elections) distances() []int {
 	var count []int
 	for _, candidates := range l {

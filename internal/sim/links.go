@@ -91,8 +91,8 @@ func newLinks(sc *Scenario) [][]link {
 	return links
 }
 
-// enqueue adds a message of the given size to the link's queue. Rate is the link's speed in bytes per second. If the queue would
-// grow beyond the number of bytes given as room, the whole queue is dropped and enqueue returns false.
+// enqueue adds a message of the given size to the link's queue. The argument rate is the link's speed in bytes per second. If the queue
+// would grow beyond room bytes, the whole queue is dropped and enqueue returns false.
 func (l *link) enqueue(now, rate int64, room, size int) (*packet, bool) {
 	for len(l.queue) > 0 && l.queue[0].departs <= now {
 		l.queued -= l.queue[0].size
@@ -112,7 +112,7 @@ func (l *link) enqueue(now, rate int64, room, size int) (*packet, bool) {
 	return p, true
 }
 
-// sizeOf estimates the bytes of a message: what its hashes and signatures take, and the payload.
+// sizeOf estimates the size of a message in bytes from its hashes, signatures and payloads.
 func sizeOf(m *event.Message) int {
 	const head, hash, signed = 40, 40, 120
 	size := head + hash*(len(m.Tips)+len(m.Want))

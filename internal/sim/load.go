@@ -43,9 +43,9 @@ func (h *host) submitOne() {
 type source struct {
 	host     *host
 	calls    []call   // indexed by transaction.client
-	queue    []uint64 // indices of the calls submitted in this run of the node (incarnation), in order
+	queue    []uint64 // indices of the calls submitted since the node's last start, in order
 	next     int      // index in queue of the next call to put into an event
-	tag      uint64   // this incarnation, 0 before its first event with payload
+	tag      uint64   // number of this run of the node (driver.Incarnation); 0 before its first event with payload
 	commands [][]byte // membership commands that wait for an event
 	waiting  int      // number of unanswered calls
 }
@@ -112,8 +112,8 @@ func (s *source) answer(tx transaction) {
 	}
 }
 
-// rewind moves the queue back to the first transaction that was not applied. The state machine ignores later ones unless they are
-// sent again after it.
+// rewind moves the queue back to the first transaction that was not applied. The state machine ignores later transactions until that one
+// has been applied, so they must be sent again too.
 func (s *source) rewind(t sequence) {
 	s.next = 0
 	if t.incarnation == s.tag {

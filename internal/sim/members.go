@@ -11,10 +11,10 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 )
 
-// When members change, each member list has its own World, with its own network, faults and checker. All worlds share one
-// timeline. A machine is a computer with its key; it runs as one host in each world that it joins. This file has the scenario
-// and the operators, members_world.go starts a world, members_switch.go moves nodes into it, and members_learner.go has the
-// new members.
+// When members change, each member list has its own World, with its own network, faults and checker. All worlds share one timeline. Here, a
+// machine is a computer with its key; it runs as one host (simulated node) in each world that it joins. A slot is an index in a member
+// list. This file has the scenario and the operators, members_world.go starts a world, members_switch.go moves nodes into it, and
+// members_learner.go has the new members.
 
 // Changes has the parameters of membership changes (package membership).
 type Changes struct {
@@ -28,9 +28,9 @@ type SwitchBug int
 // Available bugs.
 const (
 	NoSwitchBug      SwitchBug = iota
-	DomainReturns              // the domain depends on the members alone
+	DomainReturns              // the signature domain depends on the members alone, so it repeats if a list does
 	LetsGoAtOnce               // a member leaves the old graph as soon as it has applied the last round
-	SwitchesAtIndex            // a member applies nothing after the deciding transaction
+	SwitchesAtIndex            // a member applies nothing after the transaction that decides the next list
 	JoinsWithout               // a new member takes part in the new graph without the state
 	SwitchesUnsynced           // a power loss before the next checkpoint undoes the switch
 )
@@ -42,13 +42,13 @@ func changing(s *Scenario, r *rand.Rand) {
 	*s = s.Resized(min(s.Members, maxListMembers))
 	s.Switches = pick(r, 1, 1, 2, 2, 3)
 	s.SnapshotEvery, s.CheckpointGap = cmp.Or(s.SnapshotEvery, 8), min(s.CheckpointGap, 200e6)
-	if s.Upgrade { // members can only change after the level has risen, and for that all must run at the same time
+	if s.Upgrade { // members can only change after the machine level has risen, which needs all nodes up at the same time
 		s.RiseAfter, s.Kill = min(s.RiseAfter, 20*s.Delay), 0
 	}
 	if s.SnapshotEvery > 8 && !s.forgets() { // a node must have time to replay its long log before it crashes again
 		s.Kill = min(s.Kill, 0.002)
 	}
-	if s.Apply > 0 { // nodes must manage to apply the last round under load, before they crash again
+	if s.Apply > 0 { // nodes must have time to apply the graph's last round before they crash again
 		s.Apply, s.Kill = 2*s.Delay, min(s.Kill, 0.0005)
 	}
 	if s.Outage > 0 { // otherwise operators would repeat their approvals for an hour
@@ -71,7 +71,7 @@ type listChain struct {
 	enough       uint64 // the round after which clients may stop submitting
 }
 
-// machine is a node that outlives membership changes.
+// machine is a computer with its key. Unlike a host, it stays the same across membership changes.
 type machine struct {
 	key     *ecdsa.PrivateKey
 	host    *host                // its current host; nil for a new member or a puppet
@@ -106,7 +106,7 @@ func (h *host) submitCommand(s pollCommand) {
 
 func (h *host) awake() bool { return h.up() && !h.paused }
 
-// approve submits an approval of a list, or withdraws one.
+// approve submits this member's approval of the list l, valid for lasts ns. If l is nil, it withdraws the approval.
 func (h *host) approve(l *membership.List, lasts int64) {
 	h.submitCommand(func(p *membership.Poll, member int, now int64) *membership.Poll {
 		return p.Approve(h.w.list, membership.Approval{Member: member, List: l, Until: now + lasts}, now)
@@ -147,8 +147,8 @@ func (w *World) operate() {
 	})
 }
 
-// drawPlan chooses the next member list. Members that are dead or will stop are removed. Liars keep their member numbers,
-// which are the lowest.
+// drawPlan chooses the next member list at random. Members that never start or will stop are removed or replaced. Byzantine members keep
+// their member numbers, which are the lowest.
 func (w *World) drawPlan() {
 	sc, least := &w.sc, 3*w.sc.liars()+1
 	if sc.forgets() || sc.Kept > 0 {

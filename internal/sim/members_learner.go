@@ -60,7 +60,7 @@ func (l *learner) fetch(from *host) {
 		l.driver, err = driver.Restore(cfg, *s, w.now)
 	}
 	if err != nil {
-		w.check.fail(RestoredAlike, "a newcomer refuses the snapshot of %d: %v", from.index, err)
+		w.check.fail(RestoredAlike, "a new member refuses the snapshot of node %d: %v", from.index, err)
 		return
 	}
 	l.driver.Hold(true)
@@ -80,14 +80,14 @@ func (l *learner) follow(from *nodeRecord) {
 		l.state.apply(&r, func(transaction) {})
 		// Events from two members together may decide a round that no member has decided yet.
 		if l.stalls = 0; r.Number <= w.check.rounds() && !slices.Equal(l.state.sequences, w.check.sequences[r.Number-1]) {
-			w.check.fail(StateFollowsLog, "a newcomer after round %d", r.Number)
+			w.check.fail(StateFollowsLog, "a new member has the wrong state after round %d", r.Number)
 		}
 	}
 	l.driver.Advance()
 }
 
-// confirmReady makes a member submit the new member's confirmation that it is ready, unless the vote on the next member list has
-// recorded it already.
+// confirmReady makes the given host submit the new member's confirmation that it is ready to join, unless the vote on the next member list
+// (membership.Poll) has recorded that confirmation already.
 func (l *learner) confirmReady(m *machine, to *host) {
 	w := to.w
 	number := w.plan.Members[w.plan.Find(&m.key.PublicKey)].Number

@@ -12,13 +12,13 @@ import (
 // switchState is a process's progress in switching to the next member list.
 type switchState struct {
 	end     *membership.Change   // the membership change that its own state leads to; set once the log is synced
-	votes   map[int]event.Vote   // votes for the end of the graph, by slot
-	shown   []*membership.Change // verified changes from the first list on, if they go beyond the current list
+	votes   map[int]event.Vote   // votes for ending the graph, by the voter's index in the member list (slot)
+	shown   []*membership.Change // verified proofs of changes (links) from the first list on; nil unless they lead past this list
 	tries   int                  // attempts to reach the end of the graph since the field shown was set
 	carried bool                 // it has switched from the previous graph without a restart
 }
 
-// listIndex returns how many lists came before this one.
+// listIndex returns how many member lists came before this world's list.
 func (w *World) listIndex() int { return int(w.list.Number - 1) }
 
 // stepSwitch advances a correct node's switch to the next member list by one step, as internal/node does, and repeats.
@@ -81,7 +81,7 @@ func (h *host) addVote(v event.Vote) {
 	h.acceptLinks(append(slices.Clone(h.w.machines[h.index].links), &link))
 }
 
-// acceptLinks stores links if they are valid and go further than those that the node has.
+// acceptLinks stores the links if they are valid and lead to a later member list than those that the node has.
 func (h *host) acceptLinks(links []*membership.Change) {
 	if len(links) > max(len(h.shown), h.w.listIndex()) && h.w.validLinks(links) {
 		h.shown = links
@@ -95,7 +95,7 @@ func (w *World) validLinks(links []*membership.Change) bool {
 			return false
 		}
 		if w.next == nil || c.List != w.next.list || c.Round != w.check.common.round {
-			w.check.fail(OneList, "another link than that of the stream ends list %d", w.list.Number)
+			w.check.fail(OneList, "a valid proof ends list %d differently than the stream does", w.list.Number)
 			return false
 		}
 		w = w.next
@@ -106,8 +106,8 @@ func (w *World) validLinks(links []*membership.Change) bool {
 // reachable reports whether the machine can answer requests now.
 func (m *machine) reachable() bool { return m.keeps != nil || m.host != nil && m.host.awake() }
 
-// askMembers asks the members for votes, links, and the rest of the graph. Now and then it also asks a random machine, as it
-// would with an address that an operator gave it. That matters if all members have left.
+// askMembers asks the members for their votes, their links, and the remaining events of the graph. Now and then it also asks a random
+// machine, as a real node asks an address that an operator gave it. That matters if all members have left.
 func (h *host) askMembers() {
 	w, life := h.w, h.life
 	if h.shown != nil {
@@ -149,8 +149,8 @@ func (h *host) askLiar(slot int) {
 	}
 }
 
-// move moves a machine to the world that the links lead to. It brings the final state of the previous graph, or, if the argument ended is
-// nil, restarts without state.
+// move moves a machine to the world of the member list that the links lead to. The argument ended is the final state of the previous graph,
+// which the machine takes along; if it is nil, the machine restarts without state.
 func (m *machine) move(w *World, links []*membership.Change, ended *state) {
 	for w.listIndex() < len(links) {
 		w = w.next
@@ -196,8 +196,8 @@ func (h *host) installInitialState(s state) {
 	h.disk.stop(false)
 }
 
-// fetchBeginning makes a node without state fetch the initial state from a removed member, if one still runs. Removed members
-// stop once a supermajority claims to have the state, which liars always do.
+// fetchBeginning makes a node without state fetch its graph's initial state from a removed member, if one still runs, and reports success.
+// Removed members stop once a supermajority claims to have the state; Byzantine members always claim that.
 func (h *host) fetchBeginning() bool {
 	w, holders := h.w, h.w.sc.liars()
 	for _, l := range w.check.logs {

@@ -38,13 +38,13 @@ func (w *World) last() *World {
 	return w.next.last()
 }
 
-// end returns the change by which a state ends its graph, and the snapshot with which the next one begins.
+// end returns the membership change with which the graph ends in this state, and the snapshot with which the next graph begins.
 func (s *state) end() (*membership.Change, driver.Snapshot) {
 	base, digest := s.beginning(s.world.sc.SnapshotEvery)
 	return membership.End(s.world.check.domain, s.poll.Decided, s.round, digest), base
 }
 
-// nextInitial converts the final state of a graph into the initial state of the next world, with the members in their new slots.
+// nextInitial converts the final state of a graph into the initial state of the next world, with the members at their new indices.
 func (s *state) nextInitial(to *World) state {
 	next := to.newState()
 	next.round, next.level, next.time, next.last = to.check.base.Round, s.level, s.time, s.last
@@ -56,8 +56,8 @@ func (s *state) nextInitial(to *World) state {
 	return next
 }
 
-// startNextWorld creates the world of the next list when the first node has decided the last round. Byzantine members (liars) may enter
-// it at once; correct nodes need the proof of the change.
+// startNextWorld creates the world of the next list when the first node has decided the graph's last round. Byzantine members (liars) may
+// enter that world at once; correct nodes need the proof of the change.
 func (w *World) startNextWorld() {
 	end, base := w.check.common.end()
 	if end.List != w.plan {
@@ -108,7 +108,7 @@ func (c *checker) continueFrom(old *checker, domain event.Domain, base *driver.S
 	}
 }
 
-// oneList checks that no earlier list has decided rounds under this domain.
+// oneList checks that no earlier member list has used the same signature domain (event.Domain) as this one.
 func (c *checker) oneList() {
 	for w := c.w.before; w != nil; w = w.before {
 		if w.check.domain == c.domain {
@@ -117,8 +117,8 @@ func (c *checker) oneList() {
 	}
 }
 
-// waitForMachine keeps a host of a later list stopped until its machine joins. A liar joins early, late or never, and also
-// stays in the old graph.
+// waitForMachine keeps a host of a later member list stopped until its computer (machine) switches to that list. A Byzantine member joins
+// early, late or never, and also stays in the old graph.
 func (h *host) waitForMachine() {
 	w := h.w
 	h.crashed, h.away = true, true

@@ -53,7 +53,7 @@ func (s *Scenario) size(r *rand.Rand) {
 	}
 }
 
-// stretch sets the layout, the mean delay and a suitable load.
+// stretch sets the members' locations and the mean delay, and adapts the rate of transactions to that delay.
 func (s *Scenario) stretch(l Layout, delay int64) {
 	s.Layout, s.Delay, s.Gap = l, delay, 3*delay
 }
@@ -64,7 +64,7 @@ func lossy(s *Scenario, r *rand.Rand) {
 	s.Loss, s.Duplicates = pick(r, 0.02, 0.1, 0.3), pick(r, 0, 0.1)
 }
 
-// narrow limits the capacity of links to about what is needed, or less, so that messages queue up.
+// narrow limits the bandwidth of links to about the traffic of the run, or less, so that messages queue up.
 func narrow(s *Scenario, r *rand.Rand) {
 	s.size(r)
 	s.Rate = int64(s.Members) * pick[int64](r, 5e3, 20e3, 50e3)
@@ -89,8 +89,8 @@ func farMember(s *Scenario, r *rand.Rand) {
 	s.stretch(Remote, 50e6)
 }
 
-// stormy generates a cluster of correct nodes on links whose speed keeps changing. Elections take longer, and nodes enter
-// rounds that other nodes have opened.
+// stormy generates a cluster of correct nodes on links whose speed keeps changing. Elections take longer, and nodes often reach a round
+// through another node's event instead of by themselves.
 func stormy(s *Scenario, r *rand.Rand) {
 	s.Members = 4 + r.IntN(4)
 	s.Jitter, s.Storm, s.Gap = 1, true, 20e6
@@ -145,7 +145,7 @@ func (n *network) delay(from, to int) int64 {
 	return max(1000, mean-spread/2+n.w.between(0, spread+1)) * max(1, n.lag[from][to])
 }
 
-// storm slows down all messages of one member, or the links between some members, for a while, and then those of others.
+// storm slows down most links from one random member, and a few others. It repeats with new choices until the faults end.
 func (n *network) storm() {
 	w := n.w
 	slow := w.rng.IntN(w.sc.Members)
@@ -166,8 +166,8 @@ func (n *network) storm() {
 	}
 }
 
-// send transmits a message, which may be lost or duplicated. If the receiver has two hosts, the one that gets it is
-// chosen on arrival.
+// send transmits a message, which may be lost or duplicated. If the receiver is a Byzantine member that runs two nodes, which of them gets
+// the message is decided on arrival.
 func (n *network) send(from, to int, m *event.Message) {
 	w := n.w
 	if n.cut[from][to] || !w.ended && w.chance(w.sc.Loss) {
@@ -213,7 +213,7 @@ func (w *World) tellLost(from, to int) {
 	}
 }
 
-// deliver gives a message about the graph of an epoch to the member's host, or to its puppet (a Byzantine member without a driver).
+// deliver gives a message of the given epoch to the member's nodes, or to its puppet (a Byzantine member without a driver).
 func (w *World) deliver(from, to int, epoch uint64, m *event.Message) {
 	w.addToTrace('d', from, to, nil)
 	w.watchMessage(from, to, m)
@@ -255,15 +255,15 @@ func (w *World) eachHost(f func(*host)) {
 	}
 }
 
-// stalled generates a cluster of correct members with an adversary that controls the delays to prolong elections. In
-// about half of the runs, an election reaches a coin round.
+// stalled generates a cluster of correct members with an adversary that controls the delays to prolong elections. In about half of the
+// runs, an election lasts until voters vote at random (consensus.Config.CoinPeriod).
 func stalled(s *Scenario, r *rand.Rand) {
 	s.Members = pick(r, 4, 4, 4, 4, 4, 4, 5, 7)
 	s.Delay, s.Jitter, s.Gap = 4e6, 0.02, 20e6
 	s.Stalemate = true
 }
 
-// prolonged adds faulty members that follow this scheme to keep elections open.
+// prolonged returns a generator like stalled that also adds faulty members, which follow the named scheme to keep elections open.
 func prolonged(scheme string) func(s *Scenario, r *rand.Rand) {
 	return func(s *Scenario, r *rand.Rand) {
 		stalled(s, r)
@@ -284,9 +284,9 @@ func (w *World) stalemate(decided uint64) {
 	w.after(w.sc.Delay, func() { w.stalemate(now) })
 }
 
-// unbalance chooses a member whose messages are late for all but one other member. Some members then learn of its witness
-// before they vote and some after, which splits the first votes. With suitable delays later votes stay split too, because each
-// member counts the votes that reach it first.
+// unbalance chooses a member whose messages are late for all but one other member. Some members then learn of its witness (first event in a
+// round) before they vote on it and some after, which splits their votes. With suitable delays the votes of later rounds stay split too,
+// because each member counts the votes that reach it first.
 func (n *network) unbalance() {
 	rng := n.w.rng
 	roles := rng.Perm(len(n.lag))

@@ -6,13 +6,13 @@ type Cuts int
 // Types of partitions.
 const (
 	AnyCuts  Cuts = iota // a random type each time
-	TwoSides             // members are on one side or the other, by chance
+	TwoSides             // the members are split into two groups of random size
 	Halves               // the members are split into two halves
 	OneAlone             // one member is cut off
 	OneWay               // random links are cut in one direction
 	OneDeaf              // one member can send but not receive
 	OneMute              // one member can receive but not send
-	Chain                // each member reaches only those next to it
+	Chain                // the members form a random line, and each reaches only its neighbours
 )
 
 // String implements fmt.Stringer.
@@ -20,7 +20,7 @@ func (c Cuts) String() string {
 	return [...]string{"any", "two sides", "halves", "one alone", "one way", "one deaf", "one mute", "chain"}[c]
 }
 
-// scheduleNetworkFaults schedules storms and partitions.
+// scheduleNetworkFaults schedules changing link delays (Network.Storm, Network.Stalemate) and partitions.
 func (w *World) scheduleNetworkFaults() {
 	if w.sc.Storm {
 		w.after(0, w.net.storm)

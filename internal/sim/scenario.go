@@ -18,8 +18,8 @@ type Scenario struct {
 	Seed           uint64
 	Kind           string // name of the kind that generated it
 	Members        int
-	Rounds         uint64 // rounds to decide before the load ends
-	Span           int64  // minimum time before the load ends
+	Rounds         uint64 // rounds to decide before clients stop submitting transactions
+	Span           int64  // minimum time before clients stop submitting transactions
 	Safety         bool   // check safety only: faults never end, so progress is not required
 	Mutation       consensus.Mutation
 	DriverMutation driver.Mutation
@@ -157,7 +157,7 @@ func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }
 // Turns has the parameters of round-robin event creation, which nodes on a shared machine use.
 type Turns struct {
 	Turn  int64 // how long a node waits for each member, in ns; 0 disables round robin
-	Hasty int   // number of members, the last ones, that do not use round robin
+	Hasty int   // this many members, the last in the address book, do not use round robin
 }
 
 // roundRobin adds round robin to a scenario of any other kind, with waits that range from too short to ample.
@@ -175,8 +175,7 @@ func (h *host) roundRobinWait() int64 {
 	return h.w.sc.Turn
 }
 
-// String returns the scenario as a line that Parse reads: each field that is not zero, as name=value,
-// with _ for a space in it.
+// String returns the scenario as a line that Parse reads: each field that is not zero, as name=value, with _ for each space in a value.
 func (s Scenario) String() string {
 	var words []string
 	s.fields(func(name string, v reflect.Value) {

@@ -89,7 +89,7 @@ func (s *Scenario) simpler() []Scenario {
 	return list
 }
 
-// lesser returns simpler values for a field.
+// lesser returns simpler values for the scenario's field with this name and value.
 func lesser(name string, v reflect.Value) []reflect.Value {
 	var list []reflect.Value
 	add := func(x any) { list = append(list, reflect.ValueOf(x).Convert(v.Type())) }
@@ -147,6 +147,6 @@ func (s Scenario) Resized(members int) Scenario {
 // Report shrinks a failed scenario and returns a description of the failure, with the command that reproduces it.
 func Report(s Scenario, f *Failure) string {
 	small, g := Shrink(s, f, ShrinkRuns)
-	return fmt.Sprintf("%v\n  found by seed %d of kind %s: %s\n  broken in small: %v\n  watch it with: "+
+	return fmt.Sprintf("%v\n  found by seed %d of kind %s: %s\n  the simplified scenario fails with: %v\n  watch it with: "+
 		"make sim-watch REPLAY='%s'", f, s.Seed, s.Kind, s, g, small)
 }

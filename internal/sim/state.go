@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// transaction is a simulated transaction. It takes effect only if its number is the next one of its node's incarnation.
+// transaction is a simulated transaction. It takes effect only if its number is the next one within its node's run (incarnation).
 type transaction struct {
 	node        int
 	incarnation uint64
@@ -46,20 +46,20 @@ type state struct {
 	round     uint64
 	sequences []sequence // by member
 	level     uint64     // level of the state machine
-	supports  uint64     // the highest level that the program supports, which is not part of the common state
+	supports  uint64     // the highest level that the node's program supports; not part of the replicated state
 	time      int64      // consensus time of the last event
 	last      int64      // consensus time of that event's last transaction
 
 	world *World // nil: members do not change
 	poll  *membership.Poll
-	ended bool // the last round of the graph is applied
+	ended bool // the last round before a change of members has been applied
 }
 
 // sequence tracks a member's transactions: the number that the next one must have, and how many have taken effect.
 type sequence struct {
 	incarnation, number uint64
 	effects             int
-	weight              uint64 // sum of the state machine's level at each effect, so that the level affects the state
+	weight              uint64 // sum of the machine level at each effective transaction, so that the level affects the state
 }
 
 func newState(members int) state {
@@ -97,10 +97,10 @@ func (s *state) apply(r *consensus.Round, effect func(transaction)) {
 	s.round, s.ended = r.Number, s.decided() && r.Number%s.world.sc.SnapshotEvery == 0
 }
 
-// decided reports whether the next list is decided.
+// decided reports whether the next member list is decided.
 func (s *state) decided() bool { return s.poll != nil && s.poll.Decided != nil }
 
-// take reports whether a transaction takes effect.
+// take reports whether a transaction takes effect, and if so counts it.
 func (t *sequence) take(tx *transaction) bool {
 	if tx.incarnation > t.incarnation {
 		t.incarnation, t.number = tx.incarnation, 0

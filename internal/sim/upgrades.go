@@ -12,7 +12,7 @@ import (
 // Upgrades has the parameters of a rolling upgrade: programs are replaced one node at a time, and the state machine rises to
 // the next level when all nodes support it (package level).
 type Upgrades struct {
-	Upgrade    bool  // all nodes begin with the program of the first level
+	Upgrade    bool  // all nodes begin with a program that only supports the first machine level
 	RiseAfter  int64 // ns to wait after the last node supports the next level
 	UpgradeBug UpgradeBug
 }
@@ -23,7 +23,7 @@ type UpgradeBug int
 // Available bugs.
 const (
 	NoUpgradeBug UpgradeBug = iota
-	RisesEarly              // one node rises as soon as it has made its promise, not at the position in the stream
+	RisesEarly              // one node moves to the level as soon as it has promised it, not at the agreed index
 	GoesBack                // a node lets the old program start again although it has promised the level
 )
 
@@ -33,7 +33,7 @@ var upgradeKinds = []kind{{"upgrades", 2, func(s *Scenario, r *rand.Rand) {
 	s.Members = pick(r, s.Members, s.Members, 1, 2, 3)
 	s.Upgrade, s.Away = true, pick(r, 5*s.Delay, 50*s.Delay)
 	s.RiseAfter = pick(r, 1, 20*s.Delay, 100*s.Delay)
-	s.Gap = pick[int64](r, 30e6, 30e6, 2e9)            // with the last value, promises expire
+	s.Gap = pick[int64](r, 30e6, 30e6, 2e9)            // with 2e9, level promises expire
 	s.Span = int64(s.Members)*80*s.Delay + s.RiseAfter // long enough for most clusters to rise
 	s.Kill, s.Down = pick(r, 0, 0.0005), 1
 }}}
@@ -42,16 +42,16 @@ var upgradeKinds = []kind{{"upgrades", 2, func(s *Scenario, r *rand.Rand) {
 type program struct {
 	supports   uint64 // the highest level that the program supports
 	minLevel   uint64 // only programs that support this level can start on the disk
-	promisedAt int64  // consensus time of the last level promise
+	promisedAt int64  // consensus time of the node's last event.LevelPromise
 	tracker    *level.Tracker
-	rise       []byte // a transaction that waits to go into an event; nil: none
+	rise       []byte // a transaction that raises the level and waits to go into an event; nil if none
 }
 
 // newUpgradeRand returns the random generator for upgrades. It is separate from the world's, so that runs without upgrades are
 // not affected.
 func newUpgradeRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 7)) }
 
-// scheduleUpgrades replaces programs until the load ends, mostly by newer ones.
+// scheduleUpgrades replaces the nodes' programs, mostly by newer ones, until clients stop submitting transactions.
 func (w *World) scheduleUpgrades() {
 	if !w.sc.Upgrade {
 		return
@@ -81,7 +81,7 @@ func (w *World) outdated() *host {
 	return nil
 }
 
-// replace stops a node and starts another program on its disk, if that can read it.
+// replace restarts a node with a program that supports the given level, if that program may start on the node's disk.
 func (h *host) replace(supports uint64) {
 	if !h.up() || supports == h.program.supports || supports < h.program.minLevel {
 		return
@@ -123,7 +123,7 @@ func (h *host) askLevels(r *rand.Rand) {
 	}
 	h.release()
 	next, at := h.program.tracker.Next(h.clock())
-	hasty := r.IntN(20) == 0 // it then proposes without all promises, as a faulty member might
+	hasty := r.IntN(20) == 0 // the node then proposes without all promises, as a faulty member might
 	if next > h.state.level && h.clock() >= at || hasty {
 		h.proposeRise(level.Highest, r)
 	}
@@ -200,7 +200,7 @@ func decodeRise(b []byte) (next uint64, promises []event.LevelPromise, ok bool) 
 	return uint64(b[1]), promises, true
 }
 
-// rise raises the level if the transaction is a valid rise and the program supports that level.
+// rise raises the machine level if the transaction is a valid request for that and the program supports the new level.
 func (s *state) rise(b []byte) {
 	genuine := func(*event.LevelPromise) bool { return true }
 	next, promises, ok := decodeRise(b)
@@ -213,7 +213,7 @@ func (s *state) rise(b []byte) {
 func (c *checker) checkNoDowngrade() {
 	for _, l := range c.logs {
 		if h := l.host; c.w.sc.Upgrade && h.program.minLevel < c.common.level {
-			c.fail(AllFollow, "the cluster rises to level %d, and node %d can go back to %d", c.common.level, h.index, h.program.minLevel)
+			c.fail(AllFollow, "the level is %d, but node %d can be downgraded to %d", c.common.level, h.index, h.program.minLevel)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/sim/picture"
 )
 
-// Watch receives a description of each event of a run, with the number of the step and the virtual time since the start.
+// Watch receives a description of everything that happens in a run, with the number of the step and the virtual time since the start.
 type Watch func(step int, at time.Duration, text string)
 
 // Watch sets the function that receives the descriptions. It must be called before Run, and does not affect the run.
@@ -94,7 +94,7 @@ func (w *World) watchReady(h *host, r *driver.Ready) {
 	}
 }
 
-// rank describes an event's round and whether it is a witness.
+// rank describes an event's round and whether it is a witness (its creator's first event in that round).
 func rank(engine *consensus.Engine, e *event.Event) string {
 	round := engine.RoundOf(e.ID())
 	switch {

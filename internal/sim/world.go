@@ -38,8 +38,8 @@ type Result struct {
 	Events  int             // events created by correct nodes
 	Steps   int             // messages delivered, ticks and so on
 	Elapsed time.Duration   // in virtual time
-	Longest time.Duration   // longest time under load without a decided round
-	Decided []int           // number of rounds by how many rounds later their election ended
+	Longest time.Duration   // longest time without a decided round while clients submitted transactions
+	Decided []int           // Decided[d] is the number of rounds whose election ended with a vote d rounds later
 	Latency []time.Duration // for each transaction and correct node: from submission until the node has ordered it
 	Trace   [sha256.Size]byte
 }
@@ -47,7 +47,7 @@ type Result struct {
 // startTime is the virtual time at which every run starts, in ns since 1970.
 const startTime = 1_700_000_000e9
 
-// timeline is the time and the scheduler, which all worlds of a run share.
+// timeline holds the virtual time and the scheduler. A run has one World for each member list, and they all share the timeline.
 type timeline struct {
 	rng            *rand.Rand
 	checkpointRand *rand.Rand // decides when checkpoints are committed
@@ -57,12 +57,12 @@ type timeline struct {
 	steps          int
 	points         int // moments so far at which a process may die
 	trace          hash.Hash
-	ended          bool // the load and the faults are over
+	ended          bool // clients have stopped submitting transactions, and the faults are over
 	watch          Watch
 	all            []*machine // all machines, if members change
 }
 
-// World is one simulated cluster, as long as its members stay the same.
+// World is one simulated cluster with a fixed list of members. A change of members starts a new World.
 type World struct {
 	*timeline
 	sc      Scenario
@@ -70,7 +70,7 @@ type World struct {
 	members []member
 	check   *checker
 	cuts    []string // the cut links that were last reported to the watcher
-	solo    bool     // the single transaction for the idle cluster has been submitted
+	solo    bool     // World.publish has submitted its single transaction to the idle cluster
 
 	elections elections
 	restoration
@@ -124,7 +124,7 @@ func (w *World) after(ns int64, do func()) {
 	w.actions.Push(action{w.now + max(ns, 0), w.counter, do})
 }
 
-// schedule schedules the faults and the operators.
+// schedule schedules the faults, and the operators who change the members.
 func (w *World) schedule() {
 	w.scheduleNetworkFaults()
 	w.scheduleCrashes()
@@ -197,7 +197,7 @@ func (w *World) addToTrace(what byte, a, b int, more []byte) {
 // chance is true with probability p.
 func (w *World) chance(p float64) bool { return p > 0 && w.rng.Float64() < p }
 
-// between returns a random number in [lo, hi), or lo if that is empty.
+// between returns a random number in [lo, hi), or lo if that range is empty.
 func (w *World) between(lo, hi int64) int64 {
 	if hi <= lo {
 		return lo

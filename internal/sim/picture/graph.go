@@ -1,4 +1,4 @@
-// Package picture draws a hashgraph as SVG, with the round, role and position in the order of each event.
+// Package picture draws a hashgraph as SVG. It shows each event's round, its position in the order, and whether it is a witness or judge.
 package picture
 
 import (
@@ -22,8 +22,8 @@ type node struct {
 	parents  []*node // the parents that it is linked to
 	self     *node
 	branch   int   // index of its branch among those of its creator
-	level    int   // one more than the highest of its parents
-	round    int64 // its round, frozen once that is decided; consensus.NegInf if it has none
+	level    int   // one more than the highest level of its parents; its row in the picture
+	round    int64 // its round, which no longer changes once decided; consensus.NegInf if it has none
 	witness  bool
 	judge    bool
 	stale    bool
@@ -72,7 +72,7 @@ func (g *graph) add(e *event.Event) {
 	g.branch(n)
 }
 
-// branch assigns an event to the branch that ends with its self-parent, or to a new branch.
+// branch assigns an event to the branch that ends with its creator's previous event, or, after a fork, to a new branch.
 func (g *graph) branch(n *node) {
 	ends := &g.columns[n.event.Creator]
 	for i, end := range *ends {
@@ -102,8 +102,8 @@ func (g *graph) decide(r *consensus.Round, position int) int {
 	return position
 }
 
-// updateRounds copies the rounds of the nodes from the engine. A round that is decided is not updated, because the engine drops it
-// later.
+// updateRounds copies the rounds of the nodes from the engine. A node whose round is already decided keeps it, because the engine later
+// forgets the rounds of such events.
 func (g *graph) updateRounds(engine *consensus.Engine, nodes []*node) {
 	for _, n := range nodes {
 		decided := n.round > consensus.NegInf && n.round < int64(engine.Pending())

@@ -23,8 +23,8 @@ func Name(member int) string {
 // have the same name.
 func EventName(e *event.Event) string { return fmt.Sprintf("%s%d", Name(e.Creator), e.Seq) }
 
-// edges draws the links from an event to its parents. Links to events outside the picture are omitted, except for a stub
-// towards the self-parent.
+// edges draws the links from an event to its parents. Links to events outside the picture are omitted, except for a short dashed line
+// towards the creator's previous event.
 func (d *drawing) edges(n *node) {
 	for _, p := range n.parents {
 		class := "e"
@@ -55,7 +55,7 @@ func (d *drawing) node(n *node) {
 	}
 }
 
-// circle draws the circle of an event: with a thick ring for a witness, filled for a judge, and dashed if it is stale.
+// circle draws an event's circle: with a thick ring for a witness (a member's first event in a round), filled for a judge, dashed if stale.
 func (d *drawing) circle(x, y int, n *node) {
 	c := colours(n)
 	fill, more := c.light, ""
@@ -71,7 +71,7 @@ func (d *drawing) circle(x, y int, n *node) {
 	d.printf(`<circle%s cx="%d" cy="%d" r="%d" fill="%s" stroke="%s"/>`, more, x, y, radius, fill, c.full)
 }
 
-// ink is the colour of a label on an event.
+// ink returns the SVG attribute for the colour of an event's label, or "" for the default.
 func ink(n *node) string {
 	if n.judge {
 		return ` fill="#fff"`

@@ -36,7 +36,7 @@ var noRound = struct{ light, full string }{"#eeeeee", "#777777"}
 type drawing struct {
 	strings.Builder
 	shown  map[*node]bool
-	lanes  [][]int // by creator and branch: the lane, or −1 if none of it is shown
+	lanes  [][]int // by creator and branch of a fork: its column (lane), or −1 if none of its events is shown
 	total  int     // number of lanes
 	low    int     // level of the lowest row
 	levels int
