@@ -25,6 +25,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/liveness"
+	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/users"
@@ -45,6 +46,7 @@ type instance struct {
 	options *Options
 	log     *zap.Logger
 	id      *identity.Identity
+	machine platform.Platform
 
 	users           *users.Store
 	clusterUsers    *replicated.Store
@@ -71,8 +73,8 @@ type instance struct {
 }
 
 // open opens the data directory and creates the parts. After an error nothing is open.
-func (s *Server) open(id *identity.Identity) (*instance, error) {
-	i := &instance{server: s, options: &s.options, log: s.log, id: id, sources: s.sources}
+func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instance, error) {
+	i := &instance{server: s, options: &s.options, log: s.log, id: id, machine: machine, sources: s.sources}
 	i.guard = iplimit.New(iplimit.Config{
 		MaxConnections: i.options.MaxConnectionsPerAddress, BanAfter: i.options.BanAfter, BanTime: i.options.BanTime,
 		Log: i.log.Named("mqtt::guard"),
@@ -83,7 +85,7 @@ func (s *Server) open(id *identity.Identity) (*instance, error) {
 	}
 	i.clusterUsers = i.newClusterUsers()
 	i.warnAlone()
-	if i.store, err = openStore(i.options, id, i.log); err != nil {
+	if i.store, err = i.openStore(); err != nil {
 		return nil, err
 	}
 	if err = i.connectParts(); err == nil {
@@ -106,14 +108,14 @@ func (i *instance) connectParts() error {
 	id := i.id
 	expected, proposed := id.Expected()
 	i.gossip = &peers{id: id, log: i.log, firstPeer: make(chan struct{}), lists: make(chan []*membership.List, 1)}
-	now := clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock")})
+	now := clock.New(clock.Config{Dir: id.DataDir, Logger: i.log.Named("clock"), ReadMachine: i.machine.Clock})
 	i.history = i.openHistory(now.Time)
 	var err error
 	i.node, err = node.NewHost(node.Config{
 		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Expected: expected, Proposed: proposed,
 		Disk: i.disk(), Past: i.lostDataDir(), PoolBytes: i.options.MaxPendingBytes, NodeTimeout: i.options.NodeTimeout, Logger: i.log.Named("node"),
 		RiseAfter: i.levelDelay(), Risen: i.levelRaised, KeyInUse: i.keyInUse, Prove: id.Peers() || expected.Number > 1,
-		Syncs: i.options.Durability == "sync", Clock: now, History: i.history,
+		Syncs: i.options.Durability == "sync", Highest: i.machine.Level, Clock: now, History: i.history,
 	}, i.gossip)
 	if err != nil {
 		return err
@@ -150,7 +152,7 @@ func (i *instance) connectParts() error {
 // listen opens the listeners, so that an address in use is an error before anything runs.
 func (i *instance) listen() error {
 	c := i.options.listenerConfig(i.log)
-	c.Key, c.KeyDir, c.Node, c.Guard, c.Silent = i.id.Key, i.id.KeyDir, i.id.Self, i.guard, i.silent
+	c.Key, c.KeyDir, c.Node, c.Guard, c.Silent, c.Network = i.id.Key, i.id.KeyDir, i.id.Self, i.guard, i.silent, i.machine.Network
 	var err error
 	if i.listeners, err = listener.Open(c); err != nil {
 		return err

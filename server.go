@@ -19,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/listener/inproc"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users/sources"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -261,7 +262,7 @@ func (s *Server) runInstances(ctx context.Context) error {
 	}
 	o.MaxConnections = listener.ConnectionLimit(o.MaxConnections, s.log)
 	for {
-		i, err := s.open(id)
+		i, err := s.open(id, platform.From(ctx))
 		if err == nil {
 			s.pinPorts(i)
 			s.setInstance(i)

@@ -31,7 +31,7 @@ import (
 // openAdmin configures the admin API and opens its listener.
 func (i *instance) openAdmin() (*admin.Server, error) {
 	cfg := admin.Config{
-		Addr: i.options.AdminAddr, Node: i, Logger: i.log.Named("admin"),
+		Addr: i.options.AdminAddr, Network: i.machine.Network, Node: i, Logger: i.log.Named("admin"),
 		Status: func() any { return i.status() }, Metrics: status.NewCollector(i.status), Cluster: i.cluster, Members: i.memberList,
 		Settings: &i.server.limits, Offloader: &i.server.offloader, Tracer: i.tracer, Graph: i.node.Graph(), Bridges: i.bridges,
 		Dial:  func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },

@@ -77,14 +77,14 @@ func (i *instance) runNode(ctx context.Context) error {
 }
 
 // openStore opens the node's data directory.
-func openStore(o *Options, id *identity.Identity, log *zap.Logger) (*store.Store, error) {
-	durability := store.Flush
-	if o.Durability == "sync" {
+func (i *instance) openStore() (*store.Store, error) {
+	id, log, durability := i.id, i.log, store.Flush
+	if i.options.Durability == "sync" {
 		durability = store.Sync
 	}
 	s, err := store.Open(store.Config{
-		Dir: id.DataDir, Durability: durability, Logger: log.Named("store"),
-		Replicated: id.Peers(), StopOnDamage: id.Dispensable(), Ours: id.Ours, First: id.First, Level: level.Highest,
+		Dir: id.DataDir, Durability: durability, Logger: log.Named("store"), FS: i.machine.FS, Boot: i.machine.Boot,
+		Replicated: id.Peers(), StopOnDamage: id.Dispensable(), Ours: id.Ours, First: id.First, Level: cmp.Or(i.machine.Level, level.Highest),
 		Used: func() {
 			if err := id.Remember(); err != nil { // the directory may be read-only; then only the peers know that this node had data
 				log.Info("cannot note beside the key that this node has data", zap.Error(err))

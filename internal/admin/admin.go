@@ -11,6 +11,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -35,6 +36,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/trace/graph"
 	"github.com/foxmq/foxmq/internal/users"
@@ -58,8 +60,9 @@ const MaxConnections = 256
 
 // Config configures a Server. Node must be set. If another field is nil, the routes that need it are left out.
 type Config struct {
-	Addr string      // TCP address; "" means DefaultAddr
-	TLS  *tls.Config // nil: plain HTTP
+	Network platform.Network // nil: platform.System
+	Addr    string           // TCP address; "" means DefaultAddr
+	TLS     *tls.Config      // nil: plain HTTP
 	// Identify returns the holder of a token, and whether the token is known.
 	Identify func(token string) (Caller, bool)
 	// Open means that the operator has set no token. Addr must then be loopback, and the routes that FoxMQ's first release already had need
@@ -127,7 +130,7 @@ func Listen(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := net.ListenTCP("tcp", addr)
+	l, err := cmp.Or(cfg.Network, platform.System).Listen(context.Background(), "tcp", addr.String())
 	if err != nil {
 		return nil, fmt.Errorf("listen for admin requests: %w", err)
 	}

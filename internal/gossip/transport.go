@@ -40,6 +40,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
@@ -263,8 +264,7 @@ var ErrSocket = errors.New("open gossip socket")
 
 // openSocket opens the UDP socket that the QUIC transport uses for listening and dialling.
 func openSocket(ctx context.Context, addr string) (net.PacketConn, error) {
-	var config net.ListenConfig
-	conn, err := config.ListenPacket(ctx, "udp", addr)
+	conn, err := platform.From(ctx).ListenPacket(ctx, "udp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSocket, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
+	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -20,6 +21,8 @@ type Config struct {
 	Guard  *iplimit.Guard    // shared by all listeners
 	Silent func() bool       // reports whether refused clients get no response
 	Log    *zap.Logger
+
+	Network platform.Network // opens the TCP listeners; nil: platform.System
 
 	MQTTAddr             string
 	MQTTS                bool

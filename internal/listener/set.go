@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/hkdf"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/listener/quic"
 	"github.com/foxmq/foxmq/internal/listener/websocket"
+	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
@@ -40,6 +42,7 @@ type Set struct {
 
 // Open opens all listeners that the configuration asks for. After an error none is open.
 func Open(cfg Config) (*Set, error) {
+	cfg.Network = cmp.Or(cfg.Network, platform.System)
 	s := &Set{
 		cfg: cfg, addrs: map[string]net.Addr{},
 		handshakes: NewHandshakes(max(1, runtime.GOMAXPROCS(0)/2)), // half of the processors stay free for connected clients
@@ -216,7 +219,7 @@ func (s *Set) openUnix() error {
 // listenTCP opens a listener and logs its address under the given logger name. Go turns on TCP keep-alive probes, which detect the loss of
 // a client that has no MQTT keep alive.
 func (s *Set) listenTCP(what, name, addr string) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+	l, err := s.cfg.Network.Listen(context.Background(), "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for %s: %w", what, err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -40,6 +41,8 @@ type Config struct {
 	// RiseAfter is how long the cluster waits before it raises the machine level, once all members support a higher one. With 0,
 	// this node keeps the level from being raised.
 	RiseAfter time.Duration
+	// Highest is the highest machine level that this node supports; 0: level.Highest.
+	Highest uint64
 	// Risen is called with the state machine's level whenever it is raised, and after a start above the first level. It must not
 	// block.
 	Risen func(level uint64)
@@ -74,6 +77,7 @@ func (c *Config) validate() error {
 
 func (c *Config) defaults() {
 	c.PoolBytes = cmp.Or(c.PoolBytes, 64<<20)
+	c.Highest = cmp.Or(c.Highest, level.Highest)
 	if c.History == nil {
 		c.History = noHistory{}
 	}

@@ -56,7 +56,7 @@ func newLevels(n *Node) *levels {
 		node: n, holdsBack: n.cfg.RiseAfter == 0, promise: promiseState{required: level.First},
 		clocks: make([]*time.Duration, len(n.cfg.Keys)),
 	}
-	supports := uint64(level.Highest)
+	supports := n.cfg.Highest
 	if v.holdsBack {
 		supports = n.Level()
 	}
@@ -124,7 +124,7 @@ func (v *levels) ask(ctx context.Context, peer int) (beyond bool) {
 	}
 	v.tracker.Record(peer, s.Report, v.node.cfg.Now())
 	v.clocks[peer] = s.clock
-	return s.level > level.Highest
+	return s.level > v.node.cfg.Highest
 }
 
 // due returns the level to which this node should raise the cluster now, if any. The member in the first slot tries first; the next
@@ -225,7 +225,7 @@ func (v *levels) logProgress() {
 	message, waits := "", s.WaitsFor
 	switch {
 	case len(s.WaitsFor) > 0 && v.node.cfg.Now() < v.begun+startupGrace: // the peers may not have answered yet
-	case s.Held || s.Level >= level.Highest || v.node.whyOutside() != "":
+	case s.Held || s.Level >= v.node.cfg.Highest || v.node.whyOutside() != "":
 	case s.Next > s.Level && len(v.unpromised) > 0:
 		message, waits = "cannot raise the machine level yet; retrying", v.node.list.Numbers(v.unpromised)
 	case s.Next > s.Level:
@@ -251,13 +251,13 @@ type LevelStatus struct {
 }
 
 func (v *levels) status() LevelStatus {
-	s := LevelStatus{Level: v.node.Level(), Speaks: level.Highest, Held: v.holdsBack}
+	s := LevelStatus{Level: v.node.Level(), Speaks: v.node.cfg.Highest, Held: v.holdsBack}
 	now := v.node.cfg.Now()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if next, at := v.tracker.Next(now); next > s.Level {
 		s.Next, s.RisesIn = next, time.Duration(max(0, at-now))
-	} else if s.Level < level.Highest {
+	} else if s.Level < v.node.cfg.Highest {
 		s.WaitsFor = v.node.list.Numbers(v.tracker.Silent(s.Level+1, now))
 	}
 	s.Without = v.node.list.Numbers(v.tracker.LeftOut(now))

@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
-
-	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
 // A new cluster has no data that an older program might need to read. So its machine level (the version of the state machine) is raised
@@ -43,7 +41,7 @@ func (v *levels) pollPeers(ctx context.Context) error {
 
 // rising reports whether the level of a new cluster is about to be raised.
 func (v *levels) rising() bool {
-	if !v.startedEmpty || v.node.Level() >= level.Highest {
+	if !v.startedEmpty || v.node.Level() >= v.node.cfg.Highest {
 		return false
 	}
 	met, now := v.firstAsked.Load(), v.node.cfg.Now()

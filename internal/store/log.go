@@ -71,7 +71,9 @@ type Log struct {
 	dropOld bool // the next Trim removes all segments before the checkpoint; used by the checkpointer
 
 	written pace.Signal // raised when there is unsynced data
-	syncing sync.Mutex  // held while files are synced, closed or removed; the appender does not take it
+	// syncing is a lock, held while files are synced, closed or removed; the appender does not take it. It is a channel because virtual
+	// time (testing/synctest) stands still while a goroutine waits for a mutex.
+	syncing chan struct{}
 
 	mu        sync.Mutex
 	segments  []*segment         // oldest first; guarded by mu

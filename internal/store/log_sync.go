@@ -92,8 +92,8 @@ func (l *Log) flush() error { return l.SyncThrough(math.MaxUint64) }
 
 // SyncThrough syncs all segments with a number below the given one. It may run during Append.
 func (l *Log) SyncThrough(segment uint64) error {
-	l.syncing.Lock()
-	defer l.syncing.Unlock()
+	l.syncing <- struct{}{}
+	defer func() { <-l.syncing }()
 	open, unnamed := l.unsynced(segment)
 	var err error
 	for _, w := range open {

@@ -14,8 +14,8 @@ const maxKept = 1024
 // newest of those segments, up to KeepBytes, and all that an open reader (a Tail) needs. It keeps none if the checkpoint made the older log
 // obsolete (WriteFirstBase). It may run during Append.
 func (l *Log) Trim(segment uint64) error {
-	l.syncing.Lock()
-	defer l.syncing.Unlock()
+	l.syncing <- struct{}{}
+	defer func() { <-l.syncing }()
 	var err error
 	for _, s := range l.removable(segment) {
 		if err = l.drop(s); err != nil {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
@@ -98,18 +99,34 @@ func Address(server, defaultPort string) string {
 
 // Dialer returns a function that opens connections which check the lease (see Guard). They use TLS unless encryption is nil.
 func (n *Network) Dialer(lease Lease, encryption *tls.Config) func(ctx context.Context, network, addr string) (net.Conn, error) {
-	plain := &net.Dialer{Timeout: n.AnswerTimeout()}
-	dial, how := plain.DialContext, "connect"
+	how := "connect"
 	if encryption != nil {
-		dial, how = (&tls.Dialer{NetDialer: plain, Config: encryption}).DialContext, "connect with TLS"
+		how = "connect with TLS"
 	}
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := dial(ctx, network, addr)
+		ctx, cancel := context.WithTimeout(ctx, n.AnswerTimeout())
+		defer cancel()
+		conn, err := platform.From(ctx).DialContext(ctx, network, addr)
+		if err == nil && encryption != nil {
+			conn, err = handshake(ctx, conn, addr, encryption.Clone())
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", how, err)
 		}
 		return lease.Guard(conn), nil
 	}
+}
+
+// handshake starts TLS as a client of the server at addr. After an error the connection is closed.
+func handshake(ctx context.Context, plain net.Conn, addr string, config *tls.Config) (net.Conn, error) {
+	host, _, _ := net.SplitHostPort(addr)
+	config.ServerName = cmp.Or(config.ServerName, host)
+	conn := tls.Client(plain, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		_ = plain.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // Guard returns a connection that checks the lease before each write. The check is at the socket, since the buffers and retries of a client

@@ -1,0 +1,50 @@
+// Package platform is what a node takes from the machine that it runs on: the network, the file system of its log, and the clocks.
+// The tests in test/lives replace them, and so run whole servers in virtual time.
+//
+// A Platform travels in the context of Server.Run, so that the public API has no option that only tests could use.
+package platform
+
+import (
+	"context"
+	"net"
+
+	"github.com/foxmq/foxmq/internal/store/vfs"
+	"github.com/foxmq/foxmq/internal/util/clock"
+)
+
+// Network opens the sockets of gossip, of the TCP listeners and of bridges. Its methods are those of net.ListenConfig and net.Dialer.
+type Network interface {
+	Listen(ctx context.Context, network, addr string) (net.Listener, error)
+	ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error)
+	DialContext(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// Platform is a machine and the version of the program on it.
+type Platform struct {
+	Network
+	FS    vfs.FS              // holds the event log; the rest of the data directory is always in the real file system
+	Boot  string              // identifies the machine's present boot; "": ask the system
+	Clock func() clock.Moment // reads the machine's clocks; nil: the real ones
+	Level uint64              // the highest machine level that the node supports, to act as an older release; 0: level.Highest
+}
+
+// System is the real network.
+var System Network = &struct {
+	net.ListenConfig
+	net.Dialer
+}{}
+
+type contextKey struct{}
+
+// With returns a context in which a server runs on p.
+func With(ctx context.Context, p Platform) context.Context {
+	return context.WithValue(ctx, contextKey{}, p)
+}
+
+// From returns the platform of a context. Unless With has set one, that is the real machine.
+func From(ctx context.Context) Platform {
+	if p, ok := ctx.Value(contextKey{}).(Platform); ok {
+		return p
+	}
+	return Platform{Network: System, FS: vfs.OS()}
+}
