@@ -91,7 +91,7 @@ func loadAuthority(config GeneratedConfig) (*tlsutil.Authority, error) {
 	}
 	block, _ := pem.Decode(data)
 	if block == nil {
-		return nil, fmt.Errorf("%s: no PEM block; remove the file to get the authority of the node's key", path)
+		return nil, fmt.Errorf("%s: no PEM block; remove the file, and it is derived again from the node's key", path)
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {

@@ -179,7 +179,7 @@ func readHeader(conn net.Conn) (net.Conn, error) {
 		c.remote = net.TCPAddrFromAddrPort(client)
 	}
 	if c.rest, err = in.Peek(in.Buffered()); err != nil {
-		return nil, fmt.Errorf("read behind PROXY header: %w", err)
+		return nil, fmt.Errorf("read data after PROXY header: %w", err)
 	}
 	return c, nil
 }

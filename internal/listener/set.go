@@ -189,7 +189,7 @@ func (s *Set) openWeb(what, name, addr string, certificates *Certificates) error
 	if err != nil {
 		return err
 	}
-	// A trusted proxy is not limited here. Its clients are limited below, once their addresses are known.
+	// Connections from a trusted proxy are not limited here. Its clients are limited below, once X-Forwarded-For has given their addresses.
 	l = s.cfg.Guard.Listen(l, func(conn net.Conn) bool { return !comesFrom(conn, s.cfg.TrustedProxies) })
 	if certificates != nil {
 		l = s.handshakes.Listen(l, certificates.WebTLS(), false)

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// handshakeCredit is how many permits to compute (see gatedConn) an address may get before other addresses go first. That is enough for one
-// handshake.
+// A TLS handshake needs a permit for each step of its computation (see gatedConn). handshakeCredit is how many permits one address may get
+// in a row before other addresses go first. It is enough for one handshake.
 const handshakeCredit = 4
 
 // Handshakes schedules the TLS handshakes of a node's listeners. A handshake costs about as much as a thousand messages, so only a
@@ -119,11 +119,11 @@ type gatedConn struct {
 type permit struct {
 	permits *fair.Semaphore
 	key     fair.Key
-	held    bool // used by the handshake's goroutine only
+	held    bool // the handshake has a permit now; used by its goroutine only
 	waited  bool // the handshake had to wait; used by its goroutine only
 
 	mu       sync.Mutex
-	deadline time.Time          // read deadline; zero: none; guarded by mu
+	deadline time.Time          // cancels the latest wait for a permit, or nil; set by the handshake's goroutine, guarded by mu
 	giveUp   context.CancelFunc // cancels the last wait; nil: there was none; set by the handshake's goroutine, guarded by mu
 }
 
@@ -147,7 +147,7 @@ func (c *gatedConn) Read(p []byte) (int, error) {
 	t.release()
 	n, err := c.Conn.Read(p)
 	if t.waited && errors.Is(err, os.ErrDeadlineExceeded) {
-		err = errNoPermit // the client's data arrived in time, so the wait caused the timeout
+		err = errNoPermit // waiting for permits used up the time, so the client is not to blame
 	}
 	if n == 0 || err != nil {
 		return n, err

@@ -53,8 +53,8 @@ const (
 	connectWillQoS = connectWillQoS1 | connectWillQoS2
 )
 
-// bridgeFlag is a bit in the protocol level of an MQTT 3 CONNECT that says that the client is another broker. It is an extension of
-// Mosquitto that others have adopted.
+// bridgeFlag is a bit in the protocol level of an MQTT 3 CONNECT that marks the client as another broker. It is an extension that Mosquitto
+// supports and other brokers have adopted.
 const bridgeFlag = 0x80
 
 // defaultReceiveMaximum applies if a packet has no Receive Maximum property.
@@ -63,7 +63,7 @@ const defaultReceiveMaximum = 65535
 // Type implements Packet.
 func (*Connect) Type() Type { return TypeConnect }
 
-// connect decodes a CONNECT. Once the protocol level is known, an error carries the version in which to answer it.
+// connect decodes a CONNECT. If it fails after reading the protocol level, Error.Version is the MQTT version for the refusing CONNACK.
 func (d *decoder) connect() *Connect {
 	p := &Connect{}
 	p.Version, p.Bridge = d.protocol()
@@ -88,8 +88,8 @@ func (d *decoder) connect() *Connect {
 	return p
 }
 
-// protocol decodes the protocol's name and level. An unknown name means that the other side does not use MQTT, and gets no answer
-// [MQTT-3.1.2-1]; an unknown level gets a CONNACK [MQTT-3.1.2-2].
+// protocol decodes the protocol's name and level. An unknown name means that the peer does not use MQTT, so it gets no answer
+// [MQTT-3.1.2-1]. An unknown level is refused with a CONNACK [MQTT-3.1.2-2].
 func (d *decoder) protocol() (v Version, bridge bool) {
 	name, level := string(d.text()), d.byte()
 	if v = Version(level &^ bridgeFlag); v == V31 || v == V311 {
@@ -178,8 +178,8 @@ func (d *decoder) will(flags byte) *Will {
 	return w
 }
 
-// credentials decodes user name and password. In MQTT 3.1 they may be missing despite the flags: "the Remaining Length
-// field from the fixed header takes precedence".
+// credentials decodes user name and password. In MQTT 3.1 they may be missing although their flags are set, since its specification says
+// that "the Remaining Length field from the fixed header takes precedence".
 func (d *decoder) credentials(p *Connect, flags byte) {
 	follows := func(flag byte) bool {
 		return flags&flag != 0 && (d.version != V31 || len(d.rest) > 0)

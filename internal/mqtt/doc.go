@@ -5,9 +5,9 @@
 // numbers are those of MQTT 5.0 unless they say otherwise. property.go has the table of MQTT 5 properties, reason.go that of
 // reason codes, wire.go the primitive types.
 //
-// The decoder refuses everything that the specification forbids. Its errors are *Error values with the reason code for
-// the other side. It does not check which side may send a packet; FromClient does. The encoder trusts its caller: a
-// packet is well-formed if its fields follow their comments.
+// The decoder refuses everything that the specification forbids. Its errors are *Error values with the reason code to send to the peer. It
+// does not check whether a packet may come from a client; FromClient does. The encoder trusts its caller: a packet is well-formed if its
+// fields follow their comments.
 //
 // # Concurrency
 //

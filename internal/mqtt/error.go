@@ -5,10 +5,10 @@ type Error struct {
 	Code ReasonCode
 	// Packet is the type of the offending packet, or 0.
 	Packet Type
-	// Version is the version for answering a refused CONNECT; 0 if no answer would be understood, and for other
+	// Version is the MQTT version in which to answer a refused CONNECT. It is 0 if the peer would understand no answer, and for other
 	// packets.
 	Version Version
-	// Detail describes the problem. It contains nothing that the other side sent.
+	// Detail describes the problem. It contains no data that the peer sent.
 	Detail string
 }
 
@@ -44,7 +44,7 @@ func fromClientError(p Packet) *Error {
 		}
 	case *Disconnect:
 		if reasons[p.Code].where&byServerOnly != 0 || p.ServerReference != "" {
-			return &Error{Code: ProtocolError, Detail: "only a server says this"}
+			return &Error{Code: ProtocolError, Detail: "only a server may send this reason code or a server reference"}
 		}
 	case *Auth:
 		if p.Code == Success {

@@ -51,7 +51,7 @@ func CheckForward(b []byte) bool {
 // UTF-8 (section 3.3.2.3.2), which may contain U+0000. It does not allocate.
 func FitsPayload(forward, payload []byte) bool {
 	if len(forward) == 0 || len(payload) < len(forward) && utf8.Valid(payload) {
-		return true // the result does not depend on the properties
+		return true // no need to decode the properties: there are none, or the payload is valid UTF-8 anyway
 	}
 	d := forwardDecoder(forward)
 	for d.next() {

@@ -57,7 +57,7 @@ const (
 	kindRepeated = 0x20 // may be repeated
 )
 
-// inMessage is the scope (the packets in which they may occur) of the properties that a server forwards unaltered to subscribers.
+// inMessage is the scope of the properties that a server forwards unaltered to subscribers. A scope lists where a property may occur.
 var inMessage = in(TypePublish) | inWill | inForward
 
 // properties has the kind and the scope of every property (section 2.2.2.2 of MQTT 5.0). A subscription identifier may be repeated only in
@@ -169,8 +169,8 @@ func (d *decoder) value(kind propertyKind) {
 	}
 }
 
-// pairs decodes a string pair [MQTT-1.5.7-1] and all directly following user properties. One tight loop is faster, and a packet may
-// have a million of them.
+// pairs decodes a string pair [MQTT-1.5.7-1] and all user properties that directly follow it. One tight loop is faster than a call of next
+// for each, and a packet may have a million of them.
 func (d *decoder) pairs() {
 	b, at := d.rest, 0
 	for {

@@ -36,8 +36,8 @@ var scopeNames = map[string]scope{
 	"unsubscribe": in(TypeUnsubscribe), "disconnect": inDisconnect,
 }
 
-// AppendProperty appends a property in wire form, for Publish.Forward or a packet's UserProperties. The argument words comes from a command
-// line and holds the packet's name or "will", the property's name, and its value. A user-property has two values, a name and a value.
+// AppendProperty appends a property in wire form, for Publish.Forward or a packet's UserProperties. The words come from a command line: the
+// packet's name or "will", the property's name, and its value. For user-property the value is two words, a name and a value.
 func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 	if len(words) < 3 {
 		return nil, errors.New("want a packet, a property and its value, such as publish content-type text/plain")
@@ -65,7 +65,7 @@ func AppendProperty(dst []byte, words ...string) ([]byte, error) {
 	return dst, nil
 }
 
-// PropertyValues returns how many words the value of a property has.
+// PropertyValues returns how many command-line words the value of the named property takes.
 func PropertyValues(name string) int {
 	if name == "user-property" {
 		return 2

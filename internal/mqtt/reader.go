@@ -16,11 +16,11 @@ type Reader struct {
 	lending bool
 	lenient bool
 	publish Publish // returned by Next and reused
-	puback  Ack     // returned by Next for a short PUBACK if Lending was called, and reused
+	puback  Ack     // reused for each PUBACK that has only a packet identifier, if Lending was called
 	topic   string  // topic of the last PUBLISH; the next PUBLISH often has the same topic
 }
 
-// firstPiece limits the bytes that are allocated for a packet before its data has arrived.
+// firstPiece is the most memory, in bytes, that is allocated for a packet before its data has arrived.
 const firstPiece = 64 << 10
 
 // NewReader returns a Reader for packets of version v that are no longer than the argument limit, in bytes including the header. On a
@@ -230,5 +230,5 @@ func (d *decoder) skipProperty() bool {
 	return d.err == nil
 }
 
-// Version returns the version of further packets, 0 before the first CONNECT.
+// Version returns the MQTT version in which the next packets are decoded. It is 0 before the first CONNECT.
 func (r *Reader) Version() Version { return r.version }

@@ -63,7 +63,7 @@ func (d *decoder) subscribe() *Subscribe {
 // maxFilters limits the topic filters of a packet, because they are many times larger in memory than on the wire.
 const maxFilters = 1 << 14
 
-// checkFilters refuses a further topic filter beyond maxFilters.
+// checkFilters records an error if the packet already has n topic filters and may not have another (maxFilters).
 func (d *decoder) checkFilters(n int) {
 	if n >= maxFilters {
 		d.fail(QuotaExceeded, "too many topic filters")

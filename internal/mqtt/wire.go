@@ -178,7 +178,7 @@ func appendVarint(dst []byte, v uint32) []byte {
 	return append(dst, byte(v))
 }
 
-// varintSize returns the size of what appendVarint appends.
+// varintSize returns how many bytes appendVarint appends for v.
 func varintSize(v uint32) int {
 	switch {
 	case v < 1<<7:

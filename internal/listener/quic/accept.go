@@ -10,10 +10,10 @@ import (
 
 // acceptor is the part of quic-go's Listener that Listener.accept needs.
 //
-// quic-go queues only 32 connections that nobody has accepted, and refuses more (CONNECTION_REFUSED). A connection handed to a goroutine
-// that waits in Accept does not use that queue, even if the goroutine has not run yet. So there are always at least as many waiting
-// goroutines as handshakes in progress, and a busy machine does not refuse a thousand simultaneous clients. Limiting the concurrent
-// handshakes would work too, but stalled handshakes would delay the others.
+// quic-go queues only 32 connections that have not been accepted yet, and refuses more (CONNECTION_REFUSED). A connection handed to a
+// goroutine that waits in Accept does not use that queue, even if the goroutine has not run yet. So the Listener keeps at least as many
+// goroutines waiting in Accept as there are handshakes in progress, and a busy host does not refuse a thousand simultaneous clients.
+// Limiting the concurrent handshakes would work too, but stalled handshakes would then delay the others.
 type acceptor interface {
 	Accept(ctx context.Context) (*quic.Conn, error)
 	Close() error
@@ -34,10 +34,10 @@ func (l *Listener) accept(inner acceptor) error {
 	}
 }
 
-// expect starts another goroutine that waits in Accept, if there are fewer of them than connections that have not opened a stream yet. If a
-// handshake fails, its goroutine waits for the next connection.
+// expect starts another goroutine that waits in Accept, if fewer of them wait than the given number of connections that have not opened a
+// stream yet. If a handshake fails, the goroutine that was started for it waits for the next connection.
 //
-// It is called only by the quic.Listener's goroutine, which has ended when Accept returns an error.
+// Only quic-go's own goroutine calls expect, and it has ended once Accept returns an error. So no call races with connectionGroup.Wait.
 func (l *Listener) expect(connections int64) {
 	if l.acceptors.Load() < connections {
 		l.acceptors.Add(1)
@@ -64,7 +64,7 @@ const (
 // errCrowded refuses a connection before its handshake.
 var errCrowded = errors.New("too many handshakes")
 
-// releaseKey is the context key of the function that stops counting a connection as waiting.
+// releaseKey is the context key of the function that removes a connection from the count Listener.waiting.
 type releaseKey struct{}
 
 // admit counts a new connection as waiting for its stream, or refuses it if too many wait. The context lasts as long as the
@@ -120,5 +120,5 @@ func (l *Listener) handOver(conn *quic.Conn) error {
 	return nil
 }
 
-// stopCounting stops counting a connection as waiting.
+// stopCounting removes a connection from the count of those that wait to be accepted (Listener.waiting).
 func stopCounting(conn *quic.Conn) { conn.Context().Value(releaseKey{}).(func())() }

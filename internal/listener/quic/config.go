@@ -27,8 +27,8 @@ const (
 // keepAlive is the idle time after which a connection is probed. Many NATs drop UDP bindings after 30 s (RFC 9308 §3.2).
 const keepAlive = 20 * time.Second
 
-// smallestPacket is the smallest initial packet size of QUIC (RFC 9000 §14.1). quic-go's default of 1,280 exceeds the
-// MTU of some tunnels; larger sizes are discovered later in either case.
+// smallestPacket is the smallest initial packet size of QUIC (RFC 9000 §14.1). It is used because quic-go's default of 1,280 exceeds the
+// MTU of some tunnels. Path MTU discovery raises the packet size later.
 const smallestPacket = 1200
 
 // Config configures a Listener. Zero fields stand for their defaults.
@@ -44,8 +44,8 @@ type Config struct {
 	IdleTimeout time.Duration
 	// MaxHandshakes limits the connections that have no stream yet. More are refused (CONNECTION_REFUSED). Default 4,096.
 	MaxHandshakes int
-	// ValidateFrom is a threshold for the connections that have no stream yet. Once it is reached, new clients must prove their address
-	// (RFC 9000 §8.1.2). That costs a round trip, but stops forged addresses. Default 128.
+	// While at least ValidateFrom connections have no stream yet, new clients must prove that they own their address (RFC 9000 §8.1.2). That
+	// costs a round trip, but stops forged addresses. Default 128.
 	ValidateFrom int
 	// ResetKey lets a restarted listener tell clients that their old connections are dead (RFC 9000 §10.3). If it is nil, clients have to
 	// wait for a timeout.

@@ -10,8 +10,8 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// The bounds of how long a connection stays open after CloseWrite and Close, unless the client ends it. Lost packets may still have to be
-// sent again during that time.
+// After CloseWrite and Close, a connection stays open for a time between these bounds, unless the client ends it sooner, so that lost
+// packets can still be sent again.
 const (
 	minLinger = 250 * time.Millisecond
 	maxLinger = 2 * time.Second
@@ -38,7 +38,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn. It returns when p has been passed to the network, except for a small buffered rest.
+// Write implements net.Conn. It returns when p has been passed to the network, except for a small remainder that may stay buffered.
 func (c *Conn) Write(p []byte) (int, error) { return c.stream.Write(p) }
 
 // CloseWrite closes the sending side. It must not be called during a Write.
@@ -47,8 +47,8 @@ func (c *Conn) CloseWrite() error {
 	return c.stream.Close()
 }
 
-// Close implements net.Conn. It ends the connection at once, and written data may be lost; but after CloseWrite it
-// gives the client some time to receive it.
+// Close implements net.Conn. It ends the connection at once, and written data may be lost. If CloseWrite was called first, the connection
+// stays open in the background for a while, so that the client can receive that data.
 func (c *Conn) Close() error {
 	if !c.writeClosed.Load() {
 		return c.hangUp()

@@ -32,7 +32,7 @@ type Conn struct {
 	*deadlineConn
 	ws *websocket.Conn
 
-	// Used by the reader:
+	// Only the goroutine that calls Read uses these fields.
 	message     io.Reader // the message being read; nil: none
 	failed      error     // returned by all further Reads
 	writeClosed bool      // CloseWrite was called

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// bitset is a set of small numbers. Numbers beyond its end are not in it.
+// bitset is a set of small numbers, one bit for each. Numbers too large for the slice's length are not in the set.
 type bitset []uint64
 
 func (b *bitset) add(i int) {
@@ -38,8 +38,8 @@ func (b bitset) each(f func(int)) {
 	}
 }
 
-// numberSet is a set of small numbers: a list, or a bitset if that is not much larger. So its size depends on how many numbers there
-// are, not on their values.
+// numberSet is a set of small numbers. It is stored as a list, or as a bitset if that needs not much more memory. So its memory depends on
+// how many numbers there are, not on their values.
 type numberSet struct {
 	few  []int  // the numbers as an unordered list
 	many bitset // the numbers as a bitset; if it is not nil, few is unused
@@ -94,7 +94,7 @@ func (m *numberSet) unpack() {
 	m.few, m.many = few, nil
 }
 
-// include adds to b the numbers that are in both arguments. b must be at least as long as the first.
+// include adds to b the numbers that are in both left and other. b must be at least as long as left.
 func (b bitset) include(left, other bitset) {
 	for i := range min(len(left), len(other)) {
 		b[i] |= left[i] & other[i]

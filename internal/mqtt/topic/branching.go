@@ -13,8 +13,8 @@ const (
 	plusLevels   = 3
 )
 
-// branches reports whether a filter has so many wildcards that many similar ones could match a name without sharing
-// nodes.
+// branches reports whether a filter is outside the limits above. Very many such filters could all match one name, each on its own path
+// through the tree, which would make matching slow.
 func branches(filter string) bool {
 	plus := strings.Count(filter, "+") // each + is a whole level
 	return plus > plusLevels || plus > 0 && strings.Count(filter, "/") >= branchLevels
@@ -22,9 +22,9 @@ func branches(filter string) bool {
 
 // branching holds the filters that are kept out of the tree because it already has too many arrangements of + wildcards (maxShapes).
 //
-// For each depth, and each level that occurs at that depth, a bitmap says which filters have it. So 64 filters at a time are compared
-// with a level of a name. (Lakshman and Stiliadis classify packets in this way, "High-speed policy-based packet forwarding using
-// efficient multi-dimensional range matching", SIGCOMM 1998.)
+// A depth is a position in a topic: first level, second level, and so on. For each depth, and each text that a filter has there, a bitmap
+// lists the filters with that text. So one level of a name is compared with 64 filters at a time. (Lakshman and Stiliadis classify packets
+// in this way: "High-speed policy-based packet forwarding using efficient multi-dimensional range matching", SIGCOMM 1998.)
 //
 // Its zero value is empty and ready.
 type branching[K comparable, V any] struct {
@@ -37,7 +37,7 @@ type branching[K comparable, V any] struct {
 	keep        []int  // scratch space of narrow
 }
 
-// column says which filters have which level at one depth. At each depth up to its end, a filter is in exactly one of the sets.
+// column groups the filters by what they have at one depth. A filter is in exactly one set of each column up to the one where it ends.
 type column struct {
 	exact map[string]*numberSet // for each literal level, the filters that have it here
 	plus  bitset                // filters with + here
@@ -214,12 +214,12 @@ func (b *branching[K, V]) narrow(c *column, level string) {
 	b.left, b.keep = left, keep
 }
 
-// A shape says which levels of a filter are +: a leading 1, then one bit for each level. So s>>1 is the shape of the filter without
-// its last level. Of all filter prefixes with the same shape, only one can match a given name. So matching a name visits at most as
-// many nodes of the tree as there are shapes.
+// A shape records which levels of a filter are +: a leading 1 bit, then one bit for each level. So s>>1 is the shape of the filter without
+// its last level. Of all filter prefixes with the same shape, only one can match a given name. So matching a name visits at most as many
+// nodes of the tree as there are shapes.
 type shape uint64
 
-// maxShapes is enough for all filters of up to 11 levels, or for hundreds of patterns of longer ones.
+// maxShapes limits the shapes in the tree. It is enough for all filters of up to 11 levels, or for hundreds of shapes of longer filters.
 const maxShapes = 4096
 
 // shapeOf returns the shape of a filter, or 0 if it has more than 63 levels.

@@ -9,7 +9,7 @@ import (
 
 // Names is a sorted map from topic names to values. Its zero value is empty and ready.
 //
-// The names are in chunks, so that a change moves little memory.
+// The names are stored in sorted chunks, so that an insertion or deletion moves little memory.
 type Names[V any] struct {
 	chunks [][]named[V] // sorted; no chunk is empty
 	size   int
@@ -124,7 +124,7 @@ func (n *Names[V]) merge(c int) {
 // Match calls f with each name that is greater than the argument after and matches a valid filter, in order, until f returns false. Pass ""
 // as that argument at first; to continue, pass the last name that f received. f must not change n.
 //
-// The time depends on the names that match and on those that a + might have matched, not on all of them.
+// It skips ranges of names that cannot match, so its time grows with the matches and the distinct levels under a +, not with all names.
 func (n *Names[V]) Match(filter, after string, f func(name string, value V) bool) {
 	steps := math.MaxInt
 	n.MatchSome(filter, after, &steps, f)

@@ -2,7 +2,7 @@ package topic
 
 import "strings"
 
-// Prefixes that have a meaning of their own from machine level 6 on (docs/queues.md).
+// Prefixes that have a special meaning from machine level 6 on (docs/queues.md).
 const (
 	DirectPrefix = "$to/"    // begins a topic that addresses one client
 	QueuePrefix  = "$queue/" // begins a subscription to a queue
@@ -17,7 +17,7 @@ const (
 // IsSystem reports whether a name or filter is $SYS or below it.
 func IsSystem(s string) bool { return s == "$SYS" || strings.HasPrefix(s, "$SYS/") }
 
-// BridgeState returns the only topic below $SYS to which a client may publish. Mosquitto's bridges say there whether they are connected.
+// BridgeState returns the only $SYS topic to which a client may publish. Mosquitto's bridges report on it whether they are connected.
 func BridgeState(client string) string { return "$SYS/broker/connection/" + client + "/state" }
 
 // DeadSuffix is appended to a queue's name to get the name of its dead-letter queue.
@@ -37,8 +37,8 @@ func IsDirect(s string) bool { return strings.HasPrefix(s, DirectPrefix) }
 // IsQueue reports whether a name or filter begins with QueuePrefix.
 func IsQueue(s string) bool { return strings.HasPrefix(s, QueuePrefix) }
 
-// Recipient returns the client ID that a topic addresses, or "" if there is none. It accepts only one way of escaping an ID in the topic,
-// since any other would bypass permissions that name the topic.
+// Recipient returns the client ID that a $to/ topic addresses, or "" if there is none. It accepts only one way of escaping an ID, since a
+// second spelling of the same topic would bypass the permissions that are written for the first.
 func Recipient(name string) string {
 	rest, direct := strings.CutPrefix(name, DirectPrefix)
 	if !direct {

@@ -2,8 +2,8 @@ package topic
 
 import "strings"
 
-// Bounds in the sort order: the byte after /, the byte after $, and the suffix that turns a string into the next greater one. For
-// example, all strings that begin with "a/" are between "a/" and "a0".
+// These strings build bounds for searches in sorted names: the byte after /, the byte after $, and the suffix that turns a string into the
+// next greater one. For example, all strings that begin with "a/" are between "a/" and "a0".
 const (
 	afterSlash  = "0"
 	afterDollar = "%"
@@ -33,7 +33,7 @@ func successor(filter, name string) (string, bool) {
 		switch {
 		case end == len(name) && (!more || rest == "#"):
 			return name, true
-		case end == len(name) && want == "+": // a longer level may sort before name + "/"
+		case end == len(name) && want == "+": // a name like name + "!" sorts before name + "/", and the + may match it too
 			return name + afterEnd, true
 		case end == len(name):
 			return name + "/", true
@@ -65,7 +65,7 @@ func mismatch(name string, start, plus int, want string, more bool) (string, boo
 	return skip(name, plus)
 }
 
-// skip returns the first string after all names below name[:plus], the prefix up to the level of the last +. It fails if there was no +.
+// skip returns the first string after all names below name[:plus], where plus ends the level that the last + matched. Without a + it fails.
 func skip(name string, plus int) (string, bool) {
 	if plus < 0 {
 		return "", false

@@ -6,8 +6,8 @@ import "strings"
 // empty and ready.
 //
 // It is a radix tree of levels: there are nodes only where a filter ends or filters diverge. So each filter, however long, needs at most
-// two nodes. Filters with many wildcards in very many arrangements could make a name visit very many nodes; once the tree has maxShapes
-// arrangements, filters with further ones are stored outside it, in Trie.branching.
+// two nodes. If filters have + wildcards in very many different arrangements, matching one name could visit very many nodes. So once the
+// tree has maxShapes arrangements, filters with further ones are stored outside it, in Trie.branching.
 type Trie[K comparable, V any] struct {
 	root      node[K, V]
 	shapes    shapes
@@ -115,7 +115,7 @@ func (n *node[K, V]) set(level string, child *node[K, V]) {
 	}
 }
 
-// commonLevels returns the length of the whole levels that both strings begin with.
+// commonLevels returns the length in bytes of the longest common prefix of a and b that ends at the end of a level.
 func commonLevels(a, b string) int {
 	common := 0
 	for i := 0; ; i++ {
