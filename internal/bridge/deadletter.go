@@ -20,7 +20,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Bounds on a bridge's dead letters, so that a remote system that refuses everything cannot fill the store of retained messages.
+// A dead letter is a refused message, stored as a retained message below $foxmq/refused/. These bounds apply to each bridge, so that a
+// remote system that refuses everything cannot fill the store of retained messages.
 const (
 	maxDeadLetters     = 10_000
 	maxDeadLetterBytes = 64 << 20
@@ -38,7 +39,7 @@ type deadLetterUsage struct {
 
 func messageSize(m *replica.Message) int { return len(m.Topic) + len(m.Properties) + len(m.Payload) }
 
-// reserve reports whether there is room for one more message, and takes it.
+// reserve adds m to the usage and returns true, or returns false if the bridge has no room for another dead letter.
 func (a *deadLetterUsage) reserve(m *replica.Message) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -77,7 +78,7 @@ func (o *owner) watchDeadLetters(ctx context.Context) {
 	}
 }
 
-// storeDeadLetters makes dead letters of batch[i] for each i in refused, and sets their outcomes to nil if that succeeds.
+// storeDeadLetters stores batch[i] as a dead letter for each i in refused. If that succeeds, it sets outcomes[i] to nil (finished).
 func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record, outcomes []error, refused []int) (err error) {
 	var commands []replica.Command
 	for _, at := range refused {
@@ -100,7 +101,7 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 	return err
 }
 
-// refuse returns the command that makes a dead letter of an incoming message. The argument `to` is the message as the bridge's rule would
+// refuse returns the command that stores an incoming message as a dead letter. The argument `to` is the message as the bridge's rule would
 // have published it.
 func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) (*replica.Import, error) {
 	l := deadLetter{Client: in.client, Reason: fmt.Sprintf("%v, received from %.100q", cause, m.Name)}
@@ -108,14 +109,14 @@ func (in *inbox) refuse(m *connector.Incoming, to replica.Message, cause error) 
 		l.From, l.Topic, l.Name, l.Key = in.plan.In[m.From].From, []byte(m.Topic), []byte(m.Name), []byte(m.Key)
 	}
 	l.Message, to.Topic = to, "-"
-	if l.Cut = in.cfg.Stream.Check(&to) != nil; l.Cut { // the message is invalid even with a valid topic
+	if l.Cut = in.cfg.Stream.Check(&to) != nil; l.Cut { // still invalid with a valid topic, so keep only the payload's start
 		l.Message = replica.Message{Topic: l.Message.Topic, Payload: to.Payload[:min(len(to.Payload), maxInvalid)]}
 	}
 	l.Message.Topic = printable(l.Message.Topic)
 	return in.retain(incomingID+rand.Text(), &l)
 }
 
-// retain returns the command that retains a dead letter under an ID. Repeating the command has no effect.
+// retain returns the command that stores a dead letter as a retained message under the given ID. Repeating the command has no effect.
 func (o *owner) retain(id string, l *deadLetter) (*replica.Import, error) {
 	cmd := &replica.Import{Name: o.spec.Name, Term: o.term, IfAbsent: true, Message: replica.Message{
 		Topic: replica.RefusedTopics(o.spec.Name) + id, Expiry: deadLetterSeconds, HasExpiry: true, QoS: 1, Retain: true,
@@ -125,7 +126,7 @@ func (o *owner) retain(id string, l *deadLetter) (*replica.Import, error) {
 	if !o.deadLetters.reserve(&cmd.Message) {
 		return nil, errDeadLettersFull
 	}
-	if n := o.refused.Add(1); n&(n-1) == 0 { // the first, the second, the fourth and so on
+	if n := o.refused.Add(1); n&(n-1) == 0 { // log only when the count is a power of two
 		o.log.Warn("bridge sets a refused message aside", zap.String("topic", cmd.Message.Topic), zap.String("reason", l.Reason), zap.Uint64("count", n))
 	}
 	return cmd, nil
@@ -135,12 +136,12 @@ func (o *owner) retain(id string, l *deadLetter) (*replica.Import, error) {
 type Refusal struct {
 	Bridge   string    `json:"bridge"`
 	ID       string    `json:"id" jsonschema:"the message is retained on $foxmq/refused/BRIDGE/ID"`
-	Incoming bool      `json:"incoming" jsonschema:"whether it came from the other side"`
-	Topic    string    `json:"topic" jsonschema:"that it had; for a client event, the event's name"`
+	Incoming bool      `json:"incoming" jsonschema:"whether it came from the remote system"`
+	Topic    string    `json:"topic" jsonschema:"the original topic; for a client event, the event's name"`
 	Client   string    `json:"clientid"`
 	Size     int       `json:"payload_size"`
 	Time     time.Time `json:"refused_at"`
-	Reason   string    `json:"reason" jsonschema:"for viewers without what it quotes"`
+	Reason   string    `json:"reason" jsonschema:"why it was refused; the viewer role gets it without quoted text"`
 }
 
 // Refusals is one page of dead letters.
@@ -173,15 +174,15 @@ func (b *Bridges) Refusals(name, cursor string, limit int) (Refusals, error) {
 	return page, err
 }
 
-// incomingID begins the ID of a dead letter that was received. An outgoing dead letter has its connector.RecordID as its ID.
+// incomingID is the prefix of the IDs of incoming dead letters. An outgoing dead letter has its connector.RecordID as its ID.
 const incomingID = "in-"
 
-// The user properties that precede a dead letter's own, in this order. replica.RefusedFrom comes before clientProperty.
+// The user properties that precede a dead letter's original ones, in this order. replica.RefusedFrom comes before clientProperty.
 const (
 	reasonProperty  = "foxmq-reason"
 	detailsProperty = "foxmq-details" // absent in dead letters that were stored at machine level 6
 	clientProperty  = "foxmq-client"
-	emptyProperty   = "foxmq-empty" // only if the payload was empty, which cannot be retained
+	emptyProperty   = "foxmq-empty" // marks an empty payload, which is stored as "-" because MQTT cannot retain it
 )
 
 // deadLetter is a refused message with all that is needed to send it again.
@@ -205,7 +206,7 @@ type details struct {
 	Event  string    `json:"event,omitzero"`
 	Ending string    `json:"ending,omitzero"` // the reason of a disconnection
 
-	// Only for incoming messages: the rule that matched, and the values for the placeholders in its topic template, which need not be text.
+	// Only for incoming messages: the matching rule, and the values for its topic template's placeholders (bytes: they may not be UTF-8).
 	From  string `json:"from,omitzero"`
 	Topic []byte `json:"topic,omitempty"`
 	Name  []byte `json:"name,omitempty"`
@@ -213,7 +214,7 @@ type details struct {
 	Cut   bool   `json:"cut,omitzero"` // payload or properties are incomplete
 }
 
-// encode returns the payload and the properties that are retained.
+// encode returns the payload and properties of the retained message that stores the dead letter.
 func (l *deadLetter) encode() (payload, properties []byte) {
 	const longest = 60_000 // a property has at most 65,535 bytes
 	m, d := &l.Message, l.details

@@ -22,18 +22,18 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// maxInvalid is how much is kept of the payload of a message that cannot be published.
+// maxInvalid is how many payload bytes a dead letter keeps of an incoming message that is too large or otherwise invalid.
 const maxInvalid = 64 << 10
 
-// programReplies matches the response topics of programs that embed a node.
+// programReplies matches the topics on which programs that embed a node receive replies to their requests.
 const programReplies = "$foxmq/+/reply"
 
 var (
-	errLongRoute = fmt.Errorf("it has passed %d clusters", connector.MaxRoute)
+	errLongRoute = fmt.Errorf("the message has already passed through %d clusters", connector.MaxRoute)
 	errNoRoom    = errors.New("the cluster has no room for another retained message")
 )
 
-// inbox is the connector.Inbox of one connection.
+// inbox publishes the messages that one connection receives from the remote system. It implements connector.Inbox.
 type inbox struct {
 	*owner
 	retainedSync
@@ -72,13 +72,13 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 	return in.order(ctx, commands)
 }
 
-// order submits imports and waits for them. If the retained store is full, it drops dead letters and the copies of the remote broker's
-// retained messages.
+// order submits imports and waits until they are applied. If the store of retained messages is full, dead letters and copies of the remote
+// broker's retained messages are dropped without an error.
 func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
 	if in.closed {
-		<-ctx.Done() // an error now would cut off the acknowledgements of the previous batch
+		<-ctx.Done() // an error now would close the connection before the previous batch is acknowledged
 		return ctx.Err()
 	}
 	outcomes, err := in.cfg.Stream.Order(ctx, in.submitter(), imports...)
@@ -101,13 +101,13 @@ func (in *inbox) order(ctx context.Context, imports []replica.Command) error {
 // drop counts and logs a message that is discarded so that it does not block the others.
 func (in *inbox) drop(name string, cause error) {
 	in.cfg.Losses.Add(loss.Drop{Reason: loss.RetainedFull, Owner: loss.Owner{Kind: loss.Bridge, Name: in.spec.Name}, Count: 1}, time.Now())
-	if n := in.dropped.Add(1); n&(n-1) == 0 { // the first, the second, the fourth and so on
+	if n := in.dropped.Add(1); n&(n-1) == 0 { // log only when the count is a power of two
 		in.log.Warn("bridge drops an incoming message", zap.String("topic", printable(name)), zap.Error(cause), zap.Uint64("count", n))
 	}
 }
 
-// queueRefuses reports whether a queue is too full for one of the imports. This is checked before ordering: if the state machine refused an
-// import, a later one would move the offset past it.
+// queueRefuses reports whether a work queue is too full for one of the imports. It must be checked before ordering: if the state machine
+// refused an import, a later import would move the stored Kafka or Redis offset past it, and the message would be lost.
 func (in *inbox) queueRefuses(imports []replica.Command) (refuses bool) {
 	_ = in.cfg.Node.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		refuses = m.RefusesImports(imports)
@@ -126,8 +126,8 @@ func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, erro
 	})
 }
 
-// command returns the import that publishes a message, or that stores it as a dead letter if no client could have published it. It returns
-// nil if the message is to be ignored.
+// command returns the import that publishes a received message. If the message is one that the node would refuse from a client, the import
+// stores it as a dead letter instead. The result is nil if the message is to be ignored.
 func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: toReplica(&m.Message)}
 	to := &cmd.Message
@@ -155,7 +155,7 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 			in.drop(to.Topic, fmt.Errorf("%w; %w", invalid, err))
 			return nil
 		}
-		if m.Stored { // it arrives again after every outage, so it needs a stable ID
+		if m.Stored { // a remote retained message arrives again after every outage, so its dead letter needs a stable ID
 			sum := sha256.Sum256(append([]byte(m.Topic+"\x00"), m.Payload...))
 			cmd.Message.Topic = fmt.Sprintf("%s%s%x", replica.RefusedTopics(in.spec.Name), incomingID, sum[:13])
 		}
@@ -164,8 +164,8 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	return cmd
 }
 
-// submitter returns the key under which imports share the stream fairly with clients. Its number counts down from the maximum, so that it
-// differs from those of clients.
+// submitter returns the key under which the fair scheduler queues this owner's imports, as if they came from one client. The key's number
+// counts down from the maximum, so that it differs from the numbers of real clients.
 func (o *owner) submitter() fair.Key { return fair.Key{Client: math.MaxUint64 - o.term} }
 
 // publish submits imports to the stream, and fails if one is not applied.

@@ -14,15 +14,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Admit reports whether a client's message may be ordered. If not, code is the reason code to send to the client.
+// Admit reports whether a client's message may be ordered: not if it loops or a backlog is full. code is the client's reason code.
 func (b *Bridges) Admit(m *replica.Message) (code mqtt.ReasonCode, order bool) {
 	if len(*b.runners.Load()) == 0 {
 		return mqtt.Success, true
 	}
 	switch via := connector.Route(m.Properties, connector.ViaMark); {
-	case slices.Contains(via, b.cfg.Cluster): // another cluster's bridge returns a message that came from here
+	case slices.Contains(via, b.cfg.Cluster): // the message came from this cluster and has looped back: acknowledge and drop it
 		return mqtt.Success, false
-	case len(via) >= connector.MaxRoute: // the sending bridge makes it a dead letter
+	case len(via) >= connector.MaxRoute: // too many hops; the sending bridge stores it as a dead letter
 		return mqtt.NotAuthorized, false
 	case b.refuses(m.Topic, nil):
 		return mqtt.QuotaExceeded, false
@@ -52,7 +52,7 @@ func (b *Bridges) backlog(s *replica.Bridge) int64 {
 	return b.cfg.History.Bytes(s.Position)
 }
 
-// watchBacklog enforces the limit and logs losses. Every node does that, since a bridge may have no owner.
+// watchBacklog enforces the backlog limit and logs skipped parts of the stream. It runs on every node, since a bridge may have no owner.
 func (r *runner) watchBacklog(ctx context.Context) {
 	limit, lost, warned := r.plan.Limit.Bytes(), r.state().Lost, false
 	for r.spec.Sends && pace.Sleep(ctx, tick) {
@@ -98,7 +98,7 @@ func (r *runner) watchGaps(ctx context.Context) {
 	}
 }
 
-// available returns the first index at or after a position that this node has or is about to get.
+// available returns the first stream index, at or after position, that this node's history has or that the stream has yet to reach.
 func (r *runner) available(position uint64) uint64 {
 	next := r.cfg.History.Last() + 1
 	for _, have := range r.cfg.History.Ranges() {

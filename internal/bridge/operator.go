@@ -18,11 +18,11 @@ import (
 var (
 	ErrLevel   = errors.New("bridges need machine level 6; `foxmq level` says which nodes hold the cluster back")
 	ErrUnknown = errors.New("there is no such bridge; `foxmq bridge list` has their names")
-	ErrRemoves = errors.New("the file lacks bridges of the cluster, which would lose their places")
+	ErrRemoves = errors.New("the file lacks bridges of the cluster, which would be removed and lose their positions")
 	ErrSkip    = errors.New("nothing skipped")
 )
 
-// Applied lists the names of the bridges by what a configuration has done to them.
+// Applied lists the names of the bridges that Apply has added, changed, left unchanged or removed.
 type Applied struct {
 	Added     []string `json:"added"`
 	Changed   []string `json:"changed"`
@@ -30,7 +30,7 @@ type Applied struct {
 	Removed   []string `json:"removed"`
 }
 
-// Apply makes the plans the cluster's bridges. It fails if that would remove a bridge, unless remove is set.
+// Apply replaces the cluster's bridges with the given ones. It fails if that would remove a bridge, unless remove is set.
 func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (Applied, error) {
 	if err := b.catchUp(ctx); err != nil {
 		return Applied{}, err
@@ -58,7 +58,7 @@ func (b *Bridges) Apply(ctx context.Context, plans []*spec.Plan, remove bool) (A
 	return a, err
 }
 
-// catchUp waits until this node has applied all that was ordered before the call. It fails if the machine level has no bridges.
+// catchUp waits until this node has applied everything ordered before the call. It fails if the machine level is too low for bridges.
 func (b *Bridges) catchUp(ctx context.Context) error {
 	supported := false
 	_, err := b.order(ctx, &replica.Tick{})
@@ -100,9 +100,9 @@ func (b *Bridges) Steer(ctx context.Context, name string, action replica.BridgeA
 	return err
 }
 
-// Special targets of Skip.
+// Special values for the argument `to` of Skip.
 const (
-	PastOldest uint64 = 0              // the index after that of the oldest message that waits
+	PastOldest uint64 = 0              // just after the oldest message that waits to be sent
 	PastAll    uint64 = math.MaxUint64 // the end of the stream
 )
 
@@ -135,7 +135,7 @@ func (b *Bridges) pastOldest(ctx context.Context, s *replica.Bridge) (uint64, er
 	answer, _ := b.status.One(ctx, s.Owner, &struct{}{}) // without an answer, the status is zero
 	switch status := find(answer, s.Name); {
 	case !status.Running:
-		return 0, fmt.Errorf("%w: no owner says which message waits; give an index", ErrSkip)
+		return 0, fmt.Errorf("%w: the bridge has no owner that reports its oldest unsent message; give an index", ErrSkip)
 	case status.Oldest == 0:
 		return 0, fmt.Errorf("%w: no message waits", ErrSkip)
 	default:

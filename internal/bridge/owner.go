@@ -20,7 +20,7 @@ import (
 const (
 	defaultLease = 5 * time.Second // used if there is no node timeout
 	retryJitter  = 0.25
-	maxLate      = 2    // late renewals in a row that end the term; one is normal after a time without a quorum
+	maxLate      = 2    // this many late lease renewals in a row end the term; one is normal after a loss of quorum
 	idleStride   = 1024 // after this many stream indexes with nothing to send, the position is stored anyway
 )
 
@@ -35,15 +35,15 @@ var (
 type owner struct {
 	*runner
 	term        uint64
-	client      string // the client ID of what the bridge publishes
+	client      string // the client ID under which the bridge publishes
 	lease       time.Duration
-	renewed     atomic.Pointer[time.Time] // when the last successful renewal was submitted
+	renewed     atomic.Pointer[time.Time] // when the last successful renewal of the lease was submitted
 	window      *window
-	problem     problem         // of the whole bridge
-	partial     partialProblems // of single filters, topics or keys
+	problem     problem         // the current error of the whole bridge
+	partial     partialProblems // current errors that affect only single filters, topics or keys
 	deadLetters deadLetterUsage
 
-	// These belong to the goroutine that connects and sends.
+	// Only the goroutine that connects and sends uses the following fields.
 	redial    pace.Backoff
 	batchSize int
 	health    remoteHealth
@@ -62,14 +62,14 @@ func (r *runner) newOwner(s *replica.Bridge, claimed time.Time) *owner {
 	return o
 }
 
-// leased reports whether this node may send. It asks the wall clock too, since the monotonic one stops while a machine is suspended.
+// leased reports whether the lease is valid, so this node may send. It also checks the wall clock: a suspend stops the monotonic one.
 func (o *owner) leased() bool {
 	at := *o.renewed.Load()
 	return time.Since(at) < o.lease && time.Since(at.Round(0)) < o.lease && o.state().Term == o.term
 }
 
-// run works until the term is over or ctx ends, and then gives the bridge up, for which the context `alive` must last longer than ctx.
-// Unless ctx has ended, it returns why the term is over.
+// run runs the bridge until the term is over or ctx ends, and returns why the term is over (nil if ctx has ended). Before it returns, it
+// submits a command that gives the bridge up. That uses the context `alive`, which must therefore outlive ctx.
 func (o *owner) run(ctx, alive context.Context) error {
 	group, working := errgroup.WithContext(ctx)
 	group.Go(func() error { return o.renew(working) })
@@ -87,12 +87,12 @@ func (o *owner) run(ctx, alive context.Context) error {
 	return err
 }
 
-// renew stores the bridge's position when records have been finished or the lease needs renewing. It does not store every move: the Advance
-// command that stores the position is itself in the stream, and so moves it again. A node that lags by more than the lease could never
-// send, so it gives the bridge up.
+// renew submits Advance commands, which store the bridge's position and renew the lease. It does so when records have been finished or the
+// lease is due, not whenever the position moves: each Advance is itself in the stream, and so moves the position again. If renewals keep
+// taking longer than the lease lasts, the node could never send, so renew returns errSlow and the node gives the bridge up.
 func (o *owner) renew(ctx context.Context) error {
 	var reported uint64
-	late := 0 // renewals in a row that came after their own lease had ended
+	late := 0 // renewals in a row that were applied only after the lease they granted had expired
 	for pace.Sleep(ctx, tick) {
 		s := o.state()
 		if s.Term != o.term {
@@ -116,8 +116,8 @@ func (o *owner) renew(ctx context.Context) error {
 	return nil
 }
 
-// farApart reports whether the position must be stored although no record was finished. Otherwise unrelated traffic would count as
-// backlog, and bring an idle bridge to its limit.
+// farApart reports whether the stored position (ordered) is so far behind the real one (reached) that it must be updated although no record
+// was finished. Otherwise messages on other topics would count as backlog, and bring an idle bridge to its limit.
 func (o *owner) farApart(ordered, reached uint64) bool {
 	return reached-ordered > idleStride || o.cfg.History.Bytes(ordered)-o.cfg.History.Bytes(reached) > o.plan.Limit.Bytes()/16
 }
@@ -161,7 +161,7 @@ func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error 
 	}
 	fail(o.send(ctx, finishing, conn))
 	in.close()
-	pace.Sleep(finishing, tick) // for the last acknowledgements
+	pace.Sleep(finishing, tick) // give Receive time to acknowledge the last messages
 	return context.Cause(ctx)
 }
 

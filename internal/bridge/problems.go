@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	maxPartialProblems   = 1000 // further problems are ignored until some end
+	maxPartialProblems   = 1000 // further problems of single subjects are ignored until some end
 	shownPartialProblems = 3
 )
 
@@ -53,7 +53,7 @@ type partialProblems struct {
 	causes map[string]string // by subject
 }
 
-// set records the error of a subject; nil clears it. It reports whether the problem has just begun or ended.
+// set records the error of a subject (a filter, topic or key); nil clears it. It reports whether the problem has just begun or ended.
 func (p *partialProblems) set(subject string, cause error) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,14 +91,14 @@ func (o *owner) ReportProblem(subject string, cause error) {
 	}
 }
 
-// lossShown is how long the status names a loss in the remote system. Further losses of that subject are not logged meanwhile.
+// lossShown is how long the status shows that the remote system deleted unread records. Meanwhile repeats for a subject are not logged.
 const lossShown = 10 * time.Minute
 
 // ReportLoss implements spec.Owner.
 func (o *owner) ReportLoss(subject string, count uint64) {
-	cause := errors.New("records may have been deleted there before the bridge read them")
+	cause := errors.New("the remote system may have deleted records before the bridge read them")
 	if count > 0 {
-		cause = fmt.Errorf("up to %d records were deleted there before the bridge read them", count)
+		cause = fmt.Errorf("the remote system deleted up to %d records before the bridge read them", count)
 	}
 	if part := "loss in " + subject; o.partial.set(part, cause) {
 		o.log.Warn("bridge missed records on the other side; keep them longer there", zap.String("part", printable(subject)), zap.Error(cause))
@@ -106,8 +106,8 @@ func (o *owner) ReportLoss(subject string, count uint64) {
 	}
 }
 
-// Redact cuts a problem or a reason off where a quotation begins, for callers who may not see payloads: the remote system may quote a
-// message in its answer. Redis begins its quotation with "with args beginning with".
+// Redact truncates an error text where a quotation begins. It serves users who may not see payloads, since the remote system may quote a
+// message in its error. A quotation begins with a double quote or, in errors of Redis, with "with args beginning with".
 func Redact(text string) string {
 	for _, quotation := range []string{`"`, "with args beginning with"} {
 		if before, _, found := strings.Cut(text, quotation); found {

@@ -24,7 +24,7 @@ type cursor struct {
 	reader *history.Reader
 }
 
-// scan waits for an index, calls f with the entries from there on, and returns the index after them.
+// scan waits until the history has the index `from`, calls f with the entries from there on, and returns the next index to read.
 func (c *cursor) scan(ctx context.Context, from uint64, f func(index uint64, e *leaf.Entry)) (next uint64, err error) {
 	if c.reader == nil || c.reader.Index() != from {
 		c.reader = c.store.Read(from)
@@ -48,7 +48,7 @@ func (o *owner) read(ctx context.Context) error {
 		var records []*connector.Record
 		next, err := c.scan(ctx, from, func(index uint64, e *leaf.Entry) { records = o.appendRecords(records, index, e) })
 		switch s := o.state(); {
-		case s.Config != o.spec.Config: // the next runner reads on with the new rules
+		case s.Config != o.spec.Config: // the configuration has changed; a new runner continues with the new rules
 			return errChanged
 		case err == nil:
 			o.window.add(records, next)
@@ -80,13 +80,13 @@ func (o *owner) count(ctx context.Context) {
 				}
 			}
 		})
-		if o.window.countBeyond(found, next); err != nil || next > o.cfg.History.Last() { // read reports the error when it reaches that index
+		if o.window.countBeyond(found, next); err != nil || next > o.cfg.History.Last() { // owner.read will report any error
 			pace.Sleep(ctx, tick)
 		}
 	}
 }
 
-// clientEvents has EMQX's names for events and their reasons.
+// clientEvents maps the kinds of client events to the event names and disconnect reasons that the EMQX broker uses.
 var clientEvents = map[leaf.Kind]struct{ name, reason string }{
 	leaf.Connected:  {connector.Connected, ""},
 	leaf.Ended:      {connector.Disconnected, "closed"},
@@ -106,12 +106,12 @@ func (o *owner) wants(item *leaf.Item) (*spec.Out, bool) {
 	return rule, rule != nil && !refusedTwice(item)
 }
 
-// refusedTwice reports whether a message is the dead letter of a dead letter. Two bridges could otherwise pass them on forever.
+// refusedTwice reports whether a message is a dead letter of a dead letter. If bridges sent these, two could create new ones forever.
 func refusedTwice(item *leaf.Item) bool {
 	if !strings.HasPrefix(item.Topic, replica.RefusedPrefix) {
 		return false
 	}
-	for name, value := range mqtt.UserProperties(history.Message(item).Properties).All() { // the bridge's properties come first
+	for name, value := range mqtt.UserProperties(history.Message(item).Properties).All() { // the first match is the bridge's
 		if name == replica.RefusedFrom {
 			return strings.HasPrefix(value, replica.RefusedPrefix)
 		}
@@ -119,7 +119,7 @@ func refusedTwice(item *leaf.Item) bool {
 	return false
 }
 
-// appendRecords appends the records that the bridge sends for one entry, in the order of their numbers.
+// appendRecords appends the records that the bridge sends for one entry of the stream, sorted by RecordID.Number.
 func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf.Entry) []*connector.Record {
 	first := len(records)
 	for i := range e.Items {
@@ -134,11 +134,11 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 		}
 		if rule == nil {
 			event := clientEvents[item.Kind]
-			r.Event, r.Reason, r.ID.Number = event.name, event.reason, uint32(len(e.Items)+i) // above the numbers of messages
+			r.Event, r.Reason, r.ID.Number = event.name, event.reason, uint32(len(e.Items)+i) // higher than any message's number
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = toConnector(history.Message(item))
-			// Another cluster's bridge that publishes by MQTT 3.1.1 cannot name its cluster in a property.
+			// Another cluster's bridge cannot name its cluster in a property if it uses MQTT 3.1.1, so take the name from its client ID.
 			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID))
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})
 			r.Retain = rule.RetainOf(r.Retain)

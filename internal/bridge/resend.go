@@ -25,11 +25,11 @@ var (
 	ErrNoDeadLetter = errors.New("no such message is set aside; `foxmq bridge refused list` has their IDs")
 )
 
-// Resent says what has become of messages that were to be sent again.
+// Resent is the result of Resend: how many dead letters were sent again, and how many were not.
 type Resent struct {
-	Sent   int    `json:"sent" jsonschema:"messages that wait for the bridge again, or were published"`
+	Sent   int    `json:"sent" jsonschema:"messages that were queued for the bridge again, or published"`
 	Kept   int    `json:"kept" jsonschema:"messages that are still set aside"`
-	Reason string `json:"reason,omitzero" jsonschema:"why the first of those is"`
+	Reason string `json:"reason,omitzero" jsonschema:"why the first of the kept messages was not sent"`
 }
 
 // Resend sends a dead letter again. The ID "+" selects all dead letters of the bridge, oldest first. Incoming ones are published on the
@@ -61,7 +61,7 @@ func (b *Bridges) Resend(ctx context.Context, name, id, to string) (done Resent,
 			cmd.Message, err = b.republish(p, &l, to)
 		} else if err = b.checkResend(p, &l, cmd.ID, backlog); err == nil {
 			cmd.Message = replica.Message{Topic: replica.ResendPrefix + name, Payload: r.Message.Payload, Properties: r.Message.Properties}
-			err = connector.Want(to == "", "it is on its way out, where the bridge's rules choose the topic")
+			err = connector.Want(to == "", "it is an outgoing message, so only the bridge's rules choose the topic")
 			backlog += int64(recordOverhead + messageSize(&cmd.Message))
 		}
 		if err != nil {
@@ -90,7 +90,7 @@ func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog in
 	if p == nil {
 		return errors.New("its bridge is gone; apply one of the same name")
 	}
-	record, _ := connector.ParseRecordID(id) // nothing is erased at the zero ID
+	record, _ := connector.ParseRecordID(id) // an invalid id gives the zero ID, which never counts as erased
 	expired := l.Message.HasExpiry && !l.Time.IsZero() && time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
 	return cmp.Or(
 		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil, "no rule of the bridge sends it"),
@@ -119,8 +119,8 @@ func (b *Bridges) republish(p *spec.Plan, l *deadLetter, to string) (m replica.M
 	return m, b.cfg.Stream.Check(&m)
 }
 
-// unwrap restores the original message and time if an item of the stream is a resent dead letter of this bridge. The resent dead letters of
-// other bridges appear as erased, and all other items as they are.
+// unwrap undoes the wrapping of Resend, which puts an outgoing dead letter back into the stream under a special topic. For such an item of
+// this bridge it returns the original message and time, for one of another bridge an erased item, and any other item unchanged.
 func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
 	name, resent := strings.CutPrefix(item.Topic, replica.ResendPrefix)
 	if !resent {

@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	maxConfirmed = 1 << 21 // twice the retained messages that a cluster keeps
-	scanSteps    = 1024    // retained messages that are examined per call, during which the node applies nothing
+	maxConfirmed = 1 << 21 // bound on retainedSync.confirmed: twice the most retained messages that a cluster keeps
+	scanSteps    = 1024    // retained messages to examine per Node.Do call, which blocks the state machine
 )
 
 var seed = maphash.MakeSeed()
 
-// retainedSync is the state of the comparison between the remote broker's retained messages and ours. It is guarded by inbox.ordering.
+// retainedSync tracks how a new connection brings our copies of the remote broker's retained messages up to date. inbox.ordering guards it.
 type retainedSync struct {
 	began     uint64          // the stream index at the last Begin; 0 while the machine level is below level.Shares
 	inStepAt  uint64          // the last index at which our copies of the remote retained messages were current, as of the first Begin
 	position  uint64          // the bridge's position at the first Begin
-	confirmed map[uint64]bool // hashes of our topics for which a Stored message has arrived; nil after Finish, or if there are too many
+	confirmed map[uint64]bool // hashes of local topics whose remote retained message has arrived; nil after Finish or if too many
 	inStep    bool            // Finish has recorded that both brokers have the same retained messages
 }
 
@@ -49,8 +49,8 @@ func (in *inbox) Begin() bool {
 // Retains implements connector.Mirror.
 func (in *inbox) Retains(from int) bool { return in.plan.In[from].RetainOf(true) }
 
-// setCondition sets the condition under which the import of a message from the remote retained store takes effect. It returns false if it
-// never can. The argument `returns` says that the message has been in this cluster before.
+// setCondition sets the condition under which cmd, the import of a remote retained message, takes effect. It returns false if the message
+// must be ignored. The argument `returns` says that the message has been in this cluster before.
 func (in *inbox) setCondition(cmd *replica.Import, m *connector.Incoming, returns bool) bool {
 	in.ordering.Lock()
 	defer in.ordering.Unlock()
@@ -60,12 +60,12 @@ func (in *inbox) setCondition(cmd *replica.Import, m *connector.Incoming, return
 		in.confirmed[maphash.String(seed, cmd.Message.Topic)] = true
 	}
 	switch out := in.plan.Match(cmd.Message.Topic); {
-	case !cmd.Message.Retain: // there is nothing to compare it with
+	case !cmd.Message.Retain: // it is not retained here, so there is no local value to compare it with
 		return !returns
 	case in.began == 0:
 		cmd.IfAbsent = true
 		return !returns
-	case returns: // the brokers may have swapped values: the remote one has ours, and we may have its older one
+	case returns: // the remote value came from us, but we may have imported an older remote value since; replace only such an import
 		cmd.Refresh, cmd.Since = replica.OwnOnly, math.MaxUint64
 	case out != nil && out.RetainOf(true) && out.Map(spec.Fields{Topic: cmd.Message.Topic}) == m.Topic:
 		cmd.Refresh, cmd.Since = replica.TwoWay, min(in.inStepAt, in.position)
@@ -106,7 +106,7 @@ func (in *inbox) Unconfirmed() (names []string) {
 	return names
 }
 
-// localTopic returns our topic for a remote topic, or "" if the bridge gets no retained message from it.
+// localTopic returns the local topic for a remote topic. It returns "" if no rule matches, or if the rule is a shared subscription.
 func (in *inbox) localTopic(name string) string {
 	for i := range in.plan.In {
 		if group, filter, _ := topic.Parse(in.plan.In[i].From); topic.ValidName(name) && topic.Match(filter, name) {

@@ -50,8 +50,8 @@ func (r *runner) steer(ctx context.Context, cmd replica.SteerBridge) bool {
 	return outcome == replica.Applied
 }
 
-// run claims the bridge for this node whenever no node owns it, until ctx ends. The context `alive` lasts longer: until the node stops
-// ordering.
+// run claims the bridge for this node whenever no node owns it, until ctx ends. The context `alive` outlives ctx and ends when the node
+// stops ordering commands, so that an owner can still give the bridge up after ctx has ended.
 func (r *runner) run(ctx, alive context.Context) {
 	defer close(r.done)
 	if !await(ctx, r.bridges.ready) { // until then the node may be replaying old states from its log
@@ -69,7 +69,7 @@ func (r *runner) run(ctx, alive context.Context) {
 			checked = time.Now()
 		}
 		switch s := r.state(); {
-		case s.OwnedBy(r.cfg.Members.Self()): // the claim was ordered after the runner that submitted it had stopped
+		case s.OwnedBy(r.cfg.Members.Self()): // an earlier runner of this node claimed the bridge and then stopped
 			r.steer(ctx, replica.SteerBridge{Action: replica.Yield, Term: s.Term})
 		case s.Term == 0 && r.unfit.get() == "" && r.bridges.ready() && pace.Sleep(ctx, r.claimDelay()):
 			r.claim(ctx, alive)
@@ -86,7 +86,7 @@ func (r *runner) checkFit() error {
 	return err
 }
 
-var errNoStream = errors.New("it lacks the stream from the bridge's place on")
+var errNoStream = errors.New("this node's history lacks the stream at the bridge's position")
 
 // reportFit records why this node cannot run the bridge; nil means that it can.
 func (r *runner) reportFit(err error) {
@@ -99,7 +99,7 @@ func (r *runner) reportFit(err error) {
 	}
 }
 
-// claimDelay returns how long this node waits before it claims. It depends on the bridge's name, so that bridges spread over the nodes.
+// claimDelay returns how long this node waits before it claims the bridge. It varies by node and bridge, to spread bridges over nodes.
 func (r *runner) claimDelay() time.Duration {
 	members := r.cfg.Members.Numbers()
 	rank := crc32.ChecksumIEEE([]byte(r.spec.Name)) + uint32(slices.Index(members, r.cfg.Members.Self()))

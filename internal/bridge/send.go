@@ -51,15 +51,15 @@ func (o *owner) send(ctx, finishing context.Context, conn connector.Conn) error 
 	return ctx.Err()
 }
 
-// delayIfAsked pauses all traffic if the error is a connector.Wait.
+// delayIfAsked pauses all traffic to the remote system if err is a connector.Wait, by which that system asks for a pause.
 func (o *owner) delayIfAsked(err error) {
 	if w, ok := errors.AsType[*connector.Wait](err); ok && w.For > time.Until(o.notBefore) {
 		o.notBefore = time.Now().Add(w.For)
 	}
 }
 
-// resume skips what the remote system has committed, if that record is in this node's stream. The index alone does not prove that: indexes
-// are reused after a restore, or after all machines have lost power.
+// resume skips all records up to the last one that the remote system has committed, if that record is in this node's stream. It compares
+// the event ID too, because indexes are reused after a restore, or after all machines have lost power.
 func (o *owner) resume(committed connector.RecordID) {
 	if e, err := o.cfg.History.Entry(committed.Index); err == nil && e.Event == committed.Event {
 		committed.Number++
@@ -120,13 +120,13 @@ func (o *owner) sendBatch(ctx context.Context, conn connector.Conn, batch []*con
 	return err
 }
 
-// sendable returns the records to send, with their remaining expiry interval, and where each is in the batch. MQTT brokers and Redis
-// workers get no expired messages [MQTT-3.3.2-5]. Other remote systems are treated as logs, and also get expired messages.
+// sendable returns the records to send, with their remaining expiry interval, and their indexes in the batch. It leaves out committed and
+// erased records. Expired messages are left out for MQTT brokers and Redis workers [MQTT-3.3.2-5], but other systems get them.
 func (o *owner) sendable(batch []*connector.Record) (records []connector.Record, inBatch []int) {
 	records, inBatch = make([]connector.Record, 0, len(batch)), make([]int, 0, len(batch))
 	for i := range batch {
 		r := *batch[i]
-		if o.committed.has(&r) || o.cfg.History.Erased(history.MessageID{Index: r.ID.Index, Number: r.ID.Number}) { // erased since it was read
+		if o.committed.has(&r) || o.cfg.History.Erased(history.MessageID{Index: r.ID.Index, Number: r.ID.Number}) {
 			continue
 		}
 		if r.HasExpiry {
@@ -143,7 +143,7 @@ func (o *owner) sendable(batch []*connector.Record) (records []connector.Record,
 	return records, inBatch
 }
 
-// targetPositions has the last committed record of each target that was written to while an earlier record was still waiting.
+// targetPositions maps a target (a Kafka topic or Redis stream) to its last committed record, for targets ahead of the bridge's position.
 type targetPositions map[string]connector.RecordID
 
 // loadTargetPositions returns a connection's positions per target, without those that are not in this node's stream.
@@ -164,7 +164,7 @@ func (a targetPositions) has(r *connector.Record) bool {
 	return ok && !before(last, r.ID)
 }
 
-// commitPosition returns the position to commit with a batch: its last record, or zero if an earlier record waits outside the batch.
+// commitPosition returns the position to commit with a batch: its last record's ID, or zero if an earlier record is still waiting.
 func (w *window) commitPosition(batch []connector.Record) (last connector.RecordID) {
 	for i := range batch {
 		if before(last, batch[i].ID) {

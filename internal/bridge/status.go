@@ -16,15 +16,15 @@ type Status struct {
 	Paused    bool   `json:"paused"`
 	Place     uint64 `json:"place"`
 	Lost      uint64 `json:"skipped_indexes"`
-	LostFirst uint64 `json:"skipped_first"` // the first index of the latest skipped range
+	LostFirst uint64 `json:"skipped_first"` // LostFirst to LostLast is the latest range of skipped indexes
 	LostLast  uint64 `json:"skipped_last"`
 
-	Available uint64 `json:"available"` // the first index at or after the position that this node has
+	Available uint64 `json:"available"` // the first index at or after Place that this node's history has
 	Bytes     int64  `json:"backlog_bytes"`
 	Limit     int64  `json:"limit_bytes"`
 	Refusing  bool   `json:"refusing"`
 	Unfit     bool   `json:"unfit"`
-	Problem   string `json:"problem,omitempty"` // why the node is unfit or the bridge is failing
+	Problem   string `json:"problem,omitempty"` // why this node cannot run the bridge (Unfit), or why it is failing
 
 	Sent     uint64 `json:"sent"`
 	Received uint64 `json:"received"`
@@ -35,7 +35,7 @@ type Status struct {
 	// Only the owner sets the following fields.
 	Running     bool    `json:"running"`
 	Failing     bool    `json:"failing"`
-	Oldest      uint64  `json:"oldest"` // the index of the first record that waits; 0: none does
+	Oldest      uint64  `json:"oldest"` // stream index of the oldest unsent record; 0 if there is none
 	LagMessages int     `json:"lag_messages"`
 	LagSeconds  float64 `json:"lag_seconds"`
 	DeadLetters int     `json:"set_aside"`
@@ -85,7 +85,7 @@ func (o *owner) describe(s *Status) {
 	}
 }
 
-// find returns the status of a bridge, which is zero if there is none.
+// find returns the status of the named bridge, or the zero Status if it is not in the list.
 func find(all []Status, name string) Status {
 	for i := range all {
 		if all[i].Name == name {
@@ -111,29 +111,29 @@ type Bridge struct {
 	Place       uint64  `json:"place" jsonschema:"the first index that it has not finished; 0 if it only receives"`
 	LagMessages int     `json:"lag_messages" jsonschema:"messages and events that wait to be sent, as its owner counts them"`
 	LagSeconds  float64 `json:"lag_seconds" jsonschema:"the age of the oldest of them"`
-	Bytes       int64   `json:"backlog_bytes" jsonschema:"what the stream takes on a node's disk from the place on"`
-	Limit       int64   `json:"limit_bytes" jsonschema:"the limit on that"`
+	Bytes       int64   `json:"backlog_bytes" jsonschema:"disk space that the stream takes on a node from the bridge's position on"`
+	Limit       int64   `json:"limit_bytes" jsonschema:"the limit on backlog_bytes"`
 	Refusing    bool    `json:"refusing" jsonschema:"whether publishers are refused because of the limit"`
 	Sent        uint64  `json:"sent" jsonschema:"messages sent since the nodes started or the bridge was changed"`
 	Received    uint64  `json:"received" jsonschema:"messages received since then"`
 	Refused     int     `json:"refused" jsonschema:"messages that are retained below $foxmq/refused/NAME/"`
 	LastRefusal string  `json:"last_refusal,omitzero" jsonschema:"the topic and the reason of the newest of them"`
 	Skipped     []Loss  `json:"skipped" jsonschema:"the latest ranges of indexes that were not sent"`
-	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot take it"`
+	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot run the bridge"`
 }
 
 // Loss is a range of indexes that a bridge has skipped.
 type Loss struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
-	Cause string `json:"cause" jsonschema:"operator, limit, or gone if no node had them"`
+	Cause string `json:"cause" jsonschema:"why they were skipped: operator, limit, or gone (no node had them)"`
 }
 
 func lossOf(l replica.Loss) Loss {
 	return Loss{l.First, l.Last, [...]string{replica.ByOperator: "operator", replica.AtLimit: "limit", replica.Gone: "gone"}[l.Cause]}
 }
 
-// Unfit is a node that cannot take a bridge.
+// Unfit names a node that cannot run a bridge, and the reason.
 type Unfit struct {
 	Node   int    `json:"node"`
 	Reason string `json:"reason"`

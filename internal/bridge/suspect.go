@@ -12,12 +12,12 @@ import (
 )
 
 // Some remote systems refuse a message by closing the connection or by never answering, which looks the same as an outage. To tell the two
-// apart, the first record without an outcome after such a failure becomes a suspect, and is sent alone from then on. The suspicion is
-// confirmed if the record fails again right after another one was delivered. If no other record is waiting, the bridge repeats the last
-// delivered one as a probe. A confirmed suspect becomes a dead letter after maxFailures.
+// apart, the first unanswered record after such a failure becomes a "suspect", and is sent alone from then on. The suspicion is confirmed
+// if the record fails again right after another one was delivered. If no other record is waiting, the bridge sends the last delivered one
+// again as a "probe". A confirmed suspect becomes a dead letter once it has failed maxFailures times.
 const (
 	maxFailures = 4
-	// largeRecord is the lowest size limit that Redis can be given. Kafka's default limit is higher.
+	// largeRecord is the size above which a server may reject a record. No Redis limit can be lower, and Kafka's default is higher.
 	largeRecord = 1 << 20
 	// recentPeriod is how long a connection failure or a delivered record counts as recent.
 	recentPeriod = time.Minute
@@ -25,7 +25,7 @@ const (
 	maxDeliveredKeys = 1 << 16
 )
 
-// suspicion counts the connection failures of one record. It applies only while that record is the first of its key that waits.
+// suspicion counts the connection failures of one record. It applies only while that record is the first in its lane (see window.go).
 type suspicion struct {
 	record    *connector.Record
 	failures  int
@@ -42,8 +42,8 @@ type remoteHealth struct {
 	largest     int               // the size of the largest delivered record
 	keys        map[uint64]bool   // hashes of the keys of delivered records
 	lastFailure time.Time         // when the connection last failed
-	unstable    bool              // two failures came within recentPeriod, so keys with delivered records go first
-	suspectTime time.Duration     // the time spent on a suspect; the other keys then get as much time
+	unstable    bool              // two failures came within recentPeriod; prefer keys that have had a delivery
+	suspectTime time.Duration     // time that a suspect has just used up; other keys get as much time next
 	othersUntil time.Time         // until then the other keys go before suspects
 }
 
@@ -66,7 +66,7 @@ func unanswered(outcome error) bool {
 	return network || errors.Is(outcome, io.EOF) || errors.Is(outcome, io.ErrUnexpectedEOF)
 }
 
-// nextBatch returns a suspect that is due, or else other records. While others wait, suspects get at most half of the time.
+// nextBatch returns a suspect that is due for a retry, or else other records. While others wait, suspects get at most half of the time.
 func (o *owner) nextBatch(now time.Time) []*connector.Record {
 	h := &o.health
 	if h.suspectTime > 0 {
@@ -88,7 +88,7 @@ func (o *owner) nextBatch(now time.Time) []*connector.Record {
 	return o.window.takeSuspect(now)
 }
 
-// sendProbe repeats the last delivered record if a suspect waits for a probe and no other record can serve as one.
+// sendProbe sends the last delivered record again, if a suspect needs proof that the remote system works and no other record is ready.
 func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 	h := &o.health
 	if !h.needsProbe || h.healthy || h.last == nil || o.window.ready() {
@@ -107,15 +107,15 @@ func (o *owner) sendProbe(ctx context.Context, conn connector.Conn) error {
 	return err
 }
 
-// blameRecord counts a connection failure against a record, and returns the record's outcome: a refusal if it is proven to be the cause.
-// The argument `alone` says that the batch had no other record.
+// blameRecord counts a connection failure against a record. It returns a connector.Refusal if the record is proven to cause the failures,
+// and otherwise connErr. The argument `alone` says that the batch had no other record.
 func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration, connErr error) error {
 	h, kafka := &o.health, o.plan.Kafka != nil
 	afterDelivery := h.healthy
-	if kafka { // a single partition may be down, so only an unusually large record can be confirmed
+	if kafka { // one partition may be down while others work, so only an unusually large record can be blamed
 		afterDelivery = h.largest > 0 && sizeOf(r) > max(h.largest, largeRecord)
 	}
-	noAnswer := unanswered(connErr) || o.plan.MQTT != nil // a broker that disconnects may send a reason code first
+	noAnswer := unanswered(connErr) || o.plan.MQTT != nil // any MQTT failure counts: a broker may send DISCONNECT before it closes
 	s, followed := o.window.markSuspect(r, alone && noAnswer && afterDelivery)
 	if h.unstable, h.lastFailure = time.Since(h.lastFailure) < recentPeriod, time.Now(); h.unstable || s.failures > 1 {
 		h.suspectTime = max(took, o.plan.RetryMin.Duration())
@@ -134,7 +134,7 @@ func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration,
 	return &connector.Refusal{Reason: "the other side takes other messages, but closes or hangs on this one: " + connErr.Error()}
 }
 
-// ready reports whether any record that has not failed is waiting.
+// ready reports whether any record is waiting whose key is not delayed by a failure.
 func (w *window) ready() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -178,7 +178,7 @@ func (w *window) markSuspect(r *connector.Record, afterDelivery bool) (_ suspici
 	return s, len(l.records) > 0
 }
 
-// suspectNext makes the next record of the key a confirmed suspect if it has the same target, since the target may be forbidden.
+// suspectNext makes the next record with r's key a confirmed suspect if it has the same target topic, since that topic may be forbidden.
 func (w *window) suspectNext(r *connector.Record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -11,33 +11,33 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Sizes in bytes. A window may exceed its bound by one read, and a batch by one record.
+// Sizes in bytes. A window may exceed its bound by the records of one history read, and a batch by one record.
 const (
 	windowBytes    = 16 << 20
 	batchBytes     = 4 << 20
 	recordOverhead = 256
 )
 
-// window holds the records that have been read but not finished, and decides which are sent next. The records of a key are sent in order.
-// Those of a failing key wait in a lane of their own, so that other keys can go on. It is safe for concurrent use.
+// window holds the records that were read from the history but are not finished (delivered, refused or skipped), and picks the next batch.
+// Records with one key (topic or client) go out in order. A failing key's records wait in a lane, so others go on. It is goroutine-safe.
 type window struct {
 	retry         pace.Backoff
-	byTarget      bool // a record's target counts as its key
+	byTarget      bool // order records by Record.Target instead of Record.Key
 	filled, freed pace.Signal
 
 	mu       sync.Mutex
 	next     uint64                            // the first index that has not been read
 	floor    connector.RecordID                // records before it are skipped
 	fresh    container.FIFO[*connector.Record] // read, and in no lane or batch yet
-	lanes    map[string]*lane                  // by key; their records precede the fresh ones
+	lanes    map[string]*lane                  // by key; a lane's records are older than those of its key in fresh
 	flight   []*connector.Record               // the batch that is being sent
 	count    int                               // records in fresh, lanes and flight
 	bytes    int
 	finished uint64
-	beyond   recordCounter // the records from next on, which have not been read into the window
+	beyond   recordCounter // counts the records at index w.next and later, which are not in the window yet
 }
 
-// lane holds a key's failed record and those that follow it.
+// lane is the retry queue of one key: a failed record and the later records with that key.
 type lane struct {
 	records []*connector.Record
 	backoff pace.Backoff
@@ -81,7 +81,7 @@ func (w *window) stalled() bool {
 	return w.bytes >= windowBytes && w.fresh.Len() == 0
 }
 
-// add appends the records that were read from the indexes before next.
+// add appends newly read records. The argument next is the first stream index that has not been read.
 func (w *window) add(records []*connector.Record, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,7 +105,7 @@ func (w *window) take(now time.Time, size int) []*connector.Record {
 	return w.takeKeys(now, size, func(string) bool { return true })
 }
 
-// takeKeys returns the next batch from the wanted keys only. The records of other keys wait in their lanes.
+// takeKeys is like take, but uses only the keys for which wanted returns true. The records of other keys wait in their lanes.
 func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool) []*connector.Record {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -136,7 +136,7 @@ func (w *window) takeKeys(now time.Time, size int, wanted func(key string) bool)
 	return w.flight
 }
 
-// quota returns how many records of a lane a batch may have. A key that is failing tries few, so that it does not crowd the others out.
+// quota returns how many records of a lane may go into the next batch. A failing key gets few, so that it does not crowd out the others.
 func (w *window) quota(l *lane, now time.Time) int {
 	switch {
 	case now.Before(l.due) || l.suspected():
@@ -149,8 +149,8 @@ func (w *window) quota(l *lane, now time.Time) int {
 	return 1
 }
 
-// complete takes the outcomes of the batch in flight. Nil finishes a record, connector.ErrUnsent puts it back, and any other error puts it
-// back and delays its key.
+// complete applies the outcomes of the batch in flight. A nil outcome finishes its record. connector.ErrUnsent puts the record back, and
+// any other error puts it back and delays its key.
 func (w *window) complete(now time.Time, outcomes []error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -257,7 +257,7 @@ func (w *window) delayed() bool {
 	return false
 }
 
-// bucketSpan is how many indexes share a bucket. After a skip, the lag may be too high by the records of one bucket.
+// bucketSpan is how many stream indexes share a recordCounter bucket. After a skip, the reported lag may be too high by up to one bucket.
 const bucketSpan = 1024
 
 // recordCounter counts records by their indexes, without keeping them.
@@ -272,7 +272,7 @@ type bucket struct {
 	count       int
 }
 
-// add counts a record. Indexes do not decrease.
+// add counts a record. The index must not be lower than that of the previous call.
 func (t *recordCounter) add(index uint64) {
 	if n := t.buckets.Len(); n == 0 || index >= t.buckets.At(n-1).first+bucketSpan {
 		t.buckets.Push(bucket{first: index})
@@ -281,7 +281,7 @@ func (t *recordCounter) add(index uint64) {
 	b.last, b.count, t.total = index, b.count+1, t.total+1
 }
 
-// remove subtracts the oldest record, which has this index, if it was counted.
+// remove takes the oldest record, whose stream index is given, out of the count. It does nothing if that record was never counted.
 func (t *recordCounter) remove(index uint64) {
 	if t.trim(index); t.buckets.Len() > 0 && t.buckets.First().first <= index {
 		t.buckets.First().count--
@@ -296,14 +296,14 @@ func (t *recordCounter) trim(index uint64) {
 	}
 }
 
-// uncounted returns the index to count next, and whether there may be records beyond the window.
+// uncounted returns the stream index at which counting continues, and whether the window is so full that records may not fit into it.
 func (w *window) uncounted() (from uint64, behind bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return max(w.next, w.beyond.next), w.bytes >= windowBytes/2
 }
 
-// countBeyond counts records that do not fit into the window. The indexes are those of the records found before next.
+// countBeyond counts records that do not fit into the window, given by their stream indexes. Counting continues at the index next.
 func (w *window) countBeyond(indexes []uint64, next uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Settings are a connector's keys in bridges.toml. Errors begin with the key that is wrong.
+// Settings are a connector's keys in bridges.toml. The errors of its methods begin with the name of the key that is wrong.
 type Settings interface {
 	// Check validates the settings without I/O, so that it gives the same answer on every node.
 	Check(b Bridge) (Traits, error)
@@ -22,12 +22,12 @@ type Settings interface {
 type Bridge struct {
 	Name string
 	Out  bool   // the bridge sends
-	In   []From // what it receives
+	In   []From // the sources that the bridge receives from
 	// Rules is a text that changes whenever the bridge would send some message to another target.
 	Rules string
 
 	// Settings.Check does not use the following fields.
-	Cluster string // in hexadecimal; the same on all nodes, and never changes
+	Cluster string // the cluster's ID in hexadecimal; the same on all nodes, and never changes
 	Dir     string // the directory with this node's secrets and certificates
 	Note    Note
 	// OnProblem and OnLoss may be nil. Connectors call them through ReportProblem and ReportLoss.
@@ -35,7 +35,7 @@ type Bridge struct {
 	OnLoss    func(subject string, count uint64)
 }
 
-// ReportProblem reports an ongoing error of one subject, such as "filter a/#" or "topic orders", while the rest works. The bridge counts as
+// ReportProblem reports an ongoing error that affects only one subject, such as "filter a/#" or "topic orders". The bridge counts as
 // failing until a call with a nil cause; a new connection does not end the problem. Any goroutine may call it, also repeatedly.
 func (b Bridge) ReportProblem(subject string, cause error) {
 	if b.OnProblem != nil {
@@ -53,7 +53,7 @@ type Note interface {
 // ID returns a name for the bridge that is unique among clusters.
 func (b Bridge) ID() string { return "foxmq-" + b.Cluster + "-" + b.Name }
 
-// From is something to receive: a Kafka topic, an MQTT filter, a Redis stream or a pattern of channels.
+// From is a source to receive from: a Kafka topic, an MQTT filter, a Redis stream or a pattern of Redis channels.
 type From struct {
 	Name string
 	QoS  byte
@@ -61,17 +61,17 @@ type From struct {
 
 // Traits say how a bridge has to treat its connector.
 type Traits struct {
-	// Servers are the addresses to connect to, as the settings have them.
+	// Servers are the addresses to connect to, as written in the settings.
 	Servers []string
 	// Commits says that a batch and the bridge's position in the ordered stream are written to the remote system in one transaction. See
 	// Conn.Send and PartialCommitter.
 	Commits bool
-	// EndsLoops says that a message which the bridge has sent does not come back through it.
+	// EndsLoops says that the bridge never receives back a message that it has sent, so its rules need no check for loops.
 	EndsLoops bool
 	// Unmarked is the server's address if messages to it cannot carry the list of clusters that they have passed (ViaMark). Two bridges to
 	// such a server could form a loop.
 	Unmarked string
-	// Exclusive is a key and value, such as a client ID, that no other bridge may use: the two would disconnect each other.
+	// Exclusive names a setting and its value, such as a client ID, that no other bridge may use: the two would disconnect each other.
 	Exclusive string
 	// Events says that the connector can send client events.
 	Events bool
@@ -87,17 +87,17 @@ type Lease func() bool
 // context only bounds the call.
 type Dial func(ctx context.Context, lease Lease) (Conn, error)
 
-// SendSlice is how long a Send without Traits.Commits may start new requests. Then it returns, so that the bridge can store its progress
-// and slow records with one Record.Key do not hold up the others.
+// SendSlice is how long one Send may keep starting new requests, unless the connector has Traits.Commits. Send then returns, so that the
+// bridge can store its progress and slow records with one Record.Key do not hold up the others.
 const SendSlice = time.Second
 
-// Conn is a connection to the remote system. One Send and one Receive may run at the same time. After either has returned an
-// error or lost its context, the only use of a Conn is to close it.
+// Conn is a connection to the remote system. One Send and one Receive may run at the same time. Once either has returned an error or its
+// context has ended, only Close may be called.
 type Conn interface {
 	// Committed returns the position that the remote system had stored when the connection was made, or zero.
 	Committed() RecordID
-	// Send writes records, those of one key in their order. It returns an outcome for each, even with an error: nil if the
-	// remote system has the record, a *Refusal, ErrUnsent, or the reason to try it again later.
+	// Send writes records, keeping the order of those with the same key. It returns an outcome for each record, even if err is not nil: nil
+	// if the remote system has the record, a *Refusal, ErrUnsent, or another error, which means to try again later.
 	//
 	// With Traits.Commits, the position in the argument `through` is stored with the records. If one record is refused, all others are
 	// ErrUnsent, so that the bridge can store the refused one as a dead letter before the position moves past it. After an error, the next
@@ -109,24 +109,24 @@ type Conn interface {
 	Close()
 }
 
-// Inbox is where received messages go.
+// Inbox publishes the messages that a connector receives in the cluster.
 type Inbox interface {
-	// Take returns nil once the messages have been ordered in this order, or dropped for good. Only then are they
-	// acknowledged. Take itself checks their topics and sizes.
+	// Take returns nil once the messages are in the ordered stream, in the given order, or have been dropped for good. Only then may the
+	// connector acknowledge them to the remote system. Take itself checks their topics and sizes.
 	Take(ctx context.Context, messages []Incoming) error
 	// Offsets returns the highest offset that has been ordered for each Incoming.Source. The caller owns the map.
 	Offsets(ctx context.Context) (map[string]Offset, error)
 }
 
 var (
-	// ErrUnsent is the outcome of a record that was held back because of another one. It is no reason to back off.
+	// ErrUnsent is the outcome of a record that was not sent because of another record. The bridge retries it without a delay.
 	ErrUnsent = errors.New("not sent")
 	// ErrLease says that a write was prevented because the lease had expired.
 	ErrLease = errors.New("this node's lease on the bridge has expired")
 )
 
-// Wait is an outcome, or an error of Dial or Send, that makes the bridge send nothing for a time. Send then returns as soon as it can, with
-// ErrUnsent for the records that it has not begun.
+// Wait is an error that makes the bridge send nothing for a time. It can be a record's outcome, or the error of Dial or Send. A Send that
+// meets one returns as soon as it can, with ErrUnsent for the records that it has not begun.
 type Wait struct {
 	Cause error
 	For   time.Duration // the length of the pause; the connector sets an upper limit
@@ -153,7 +153,7 @@ func Refused(outcome error) bool {
 // Finished reports whether an outcome is a delivery or a refusal, so that the next record of the key may follow.
 func Finished(outcome error) bool { return outcome == nil || Refused(outcome) }
 
-// Unsent returns the outcomes of n records before any is sent.
+// Unsent returns n outcomes that are all ErrUnsent, as the starting point for a Send.
 func Unsent(n int) []error {
 	outcomes := make([]error, n)
 	for i := range outcomes {
@@ -170,7 +170,7 @@ type PartialCommitter interface {
 	TargetPositions() map[string]RecordID
 }
 
-// RulesHash is stored with a target's position. Other rules may send an earlier record to that target, so they invalidate the position.
+// RulesHash is stored with a target's position. If the rules change, the position is invalid: they may send earlier records to the target.
 func (b Bridge) RulesHash() string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(b.Rules))) }
 
 // ErrDenied is wrapped by the outcome of a record that the remote system has denied, when it is unclear whether it denies only this record

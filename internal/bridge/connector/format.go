@@ -37,7 +37,7 @@ const (
 	encodedMark = "foxmq-encoded"
 )
 
-// timeFormat is RFC 3339 with all nanoseconds, as subscribers get it.
+// timeFormat is RFC 3339 with all nine digits of nanoseconds, the same format in which MQTT subscribers get the consensus time.
 const timeFormat = "2006-01-02T15:04:05.000000000Z"
 
 // Body returns the payload of a message, or a client event as JSON.
@@ -48,7 +48,7 @@ func (r *Record) Body(b Bridge) []byte {
 	return r.Payload
 }
 
-// Headers calls add with everything about the record but its body.
+// Headers calls add for each Kafka header or Redis field that describes the record. The body is not among them.
 func (r *Record) Headers(cluster string, add func(name, value string)) {
 	optional := func(name, value string) {
 		if value != "" {
@@ -109,7 +109,7 @@ func (m *Message) SetHeaders(headers iter.Seq2[string, string]) {
 
 func (m *Message) setHeader(f *mqtt.Forwarded, name, value string) {
 	switch name {
-	case indexHeader, timeHeader, clientHeader: // they describe the message in another cluster
+	case indexHeader, timeHeader, clientHeader: // ignored: they describe the message in the cluster that sent it
 	case topicHeader:
 		m.Topic = value
 	case qosHeader:
@@ -143,7 +143,7 @@ func Disallowed(r rune) bool {
 // isText reports whether every MQTT receiver accepts s as a string.
 func isText(s string) bool { return utf8.ValidString(s) && !strings.ContainsFunc(s, Disallowed) }
 
-// Text returns a key or a name that may become part of a topic. It is percent-encoded if a receiver could refuse it.
+// Text makes a Kafka key or a remote name safe for use in an MQTT topic: it percent-encodes s if an MQTT receiver could refuse it.
 func Text(s string) string {
 	if isText(s) {
 		return s
@@ -151,7 +151,7 @@ func Text(s string) string {
 	return percentEncode(s)
 }
 
-// percentEncode encodes % and the bytes that are not text.
+// percentEncode encodes "%", invalid UTF-8 and Disallowed characters as %XX.
 func percentEncode(s string) string {
 	var encoded []byte
 	for s != "" {
@@ -167,7 +167,7 @@ func percentEncode(s string) string {
 
 type object = map[string]any
 
-// JSON returns the record as an object with EMQX's field names. A message is reported under the given topic.
+// JSON returns the record as a JSON object with the field names that the EMQX broker uses. A message is reported under the given topic.
 func (r *Record) JSON(b Bridge, topic string) []byte {
 	f, via := r.Forwarded(b.Cluster)
 	at := r.Time.UnixMilli()

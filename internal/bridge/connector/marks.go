@@ -15,27 +15,27 @@ const (
 	ViaMark = "foxmq-via" // the clusters that the message has passed, separated by commas
 )
 
-// OriginMark is the user property with the first IDMark that a message had. With it, receivers detect duplicates that an earlier bridge on
-// the message's way has made.
+// OriginMark is the user property that keeps the IDMark from the first bridge that a message passed. It lets receivers detect duplicates
+// that were created by an earlier bridge on the message's route.
 const OriginMark = "foxmq-origin"
 
-// FetchedMark is the user property that lists the clusters from and into which a bridge has imported a message. It becomes part of the
-// ViaMark when the message is sent on. It is separate since a client may copy properties into a reply, and a reply with a copied ViaMark
-// would be dropped as a loop.
+// FetchedMark is the user property that lists the clusters from and into which a bridge has imported a message. It is merged into the
+// ViaMark when a bridge sends the message on. Imports do not use ViaMark itself, because a client may copy a message's properties into its
+// reply, and a publish whose ViaMark names this cluster is dropped as a loop.
 const FetchedMark = "foxmq-fetched"
 
 // ClusterProperty is the user property of a CONNACK in which a cluster tells its ID to the bridge of another cluster.
 const ClusterProperty = "foxmq-cluster"
 
-// MaxRoute is the most clusters that a message may pass. Removing older clusters from the marks instead could let the message loop.
+// MaxRoute is the most clusters that a message may pass. The marks are never shortened to make room, since the message could then loop.
 const MaxRoute = 240
 
-// maxClusterName bounds a name in a mark, which a publisher may have written itself. Longer names are ignored.
+// maxClusterName bounds the length of a cluster ID in a mark, since any publisher can write marks. Longer IDs are ignored.
 const maxClusterName = 64
 
-// Route returns the first MaxRoute distinct clusters that the given marks list.
+// Route returns the cluster IDs that the named marks list in a message's properties: at most MaxRoute, without duplicates.
 func Route(properties []byte, marks ...string) (route []string) {
-	if !bytes.Contains(properties, []byte("foxmq-")) { // every publish comes through here
+	if !bytes.Contains(properties, []byte("foxmq-")) { // fast path, since this runs for every publish
 		return nil
 	}
 	f, _ := mqtt.ParseForward(properties) // invalid properties list no cluster
@@ -86,7 +86,7 @@ func ClusterOf(clientID string) string {
 	return ""
 }
 
-// Forwarded returns the message's properties without marks, and the clusters that it has passed when it leaves this one.
+// Forwarded returns the properties to send on, with only OriginMark among the marks, and the new ViaMark value, which includes cluster.
 func (m *Message) Forwarded(cluster string) (f mqtt.Forwarded, via string) {
 	f, _ = mqtt.ParseForward(m.Properties) // checked before the message was ordered
 	all, origin := f.UserProperties, ""

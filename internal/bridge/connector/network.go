@@ -21,10 +21,10 @@ import (
 // Network has the settings that all connectors share.
 type Network struct {
 	Timeout    Duration `toml:"timeout"`     // how long to wait for an answer
-	CAFile     string   `toml:"ca-file"`     // authorities of the server's certificate; default: the system's
+	CAFile     string   `toml:"ca-file"`     // authorities trusted to sign the server's certificate; default: the system's
 	CertFile   string   `toml:"cert-file"`   // the bridge's own certificate
-	KeyFile    string   `toml:"key-file"`    // its key
-	ServerName string   `toml:"server-name"` // in the server's certificate; default: the host
+	KeyFile    string   `toml:"key-file"`    // the private key for CertFile
+	ServerName string   `toml:"server-name"` // the name expected in the server's certificate; default: the host
 }
 
 // AnswerTimeout returns Timeout, or its default.

@@ -11,8 +11,8 @@ import (
 // RecordID identifies a record by its position in the ordered stream.
 type RecordID struct {
 	Index  uint64
-	Number uint32  // within the index: one transaction can send several messages
-	Event  [8]byte // the start of the consensus event's ID, since indexes are reused after all machines have lost power
+	Number uint32  // the record's number within the index: one transaction can send several messages
+	Event  [8]byte // prefix of the consensus event's ID; needed because indexes are reused after all machines have lost power
 }
 
 // String returns INDEX-NUMBER-EVENT, the record's idempotency key.
@@ -37,13 +37,13 @@ type Message struct {
 	Topic      string
 	Payload    []byte
 	Properties []byte // in wire form; see mqtt.ParseForward
-	Expiry     uint32 // seconds that are left; only with HasExpiry
+	Expiry     uint32 // seconds until the message expires; valid only if HasExpiry is set
 	HasExpiry  bool
 	QoS        byte
 	Retain     bool
 }
 
-// The client events, by EMQX's names.
+// The names of client events, which are the same as in the EMQX broker.
 const (
 	Connected    = "client.connected"
 	Disconnected = "client.disconnected"
@@ -53,7 +53,7 @@ const (
 type Record struct {
 	Message // with its topic in this cluster
 
-	Event  string // empty for a message
+	Event  string // Connected or Disconnected for a client event; empty for a message
 	ID     RecordID
 	Time   time.Time // consensus time
 	Key    string    // records with the same key keep their order
@@ -74,13 +74,13 @@ type Incoming struct {
 
 	From int    // the index of the matching rule in Bridge.In; -1 for a Redis worker's reply to a request
 	Name string // the Kafka topic, MQTT topic, stream or channel
-	Key  string // of a Kafka record
+	Key  string // the key of a Kafka record
 
-	// Source names what Offset counts in, such as a Kafka partition. If it is set, the message only takes effect if Offset is above the
-	// last one of that source.
+	// Source names the Kafka partition or Redis stream that Offset refers to. If it is set, the message takes effect only if Offset is higher
+	// than the last offset imported from that source.
 	Source string
 	Offset Offset
-	// Stored marks a message from another broker's retained store. It takes effect only if this cluster has no newer or equal value.
+	// Stored marks a retained message that the remote broker sent on subscribing. It is ignored if this cluster has a newer or equal value.
 	Stored bool
 	// Cluster is the remote system's ID, if that is a FoxMQ cluster and has sent it.
 	Cluster string
@@ -88,15 +88,15 @@ type Incoming struct {
 
 // Mirror is an Inbox that can bring retained messages up to date after an outage.
 type Mirror interface {
-	// Begin is called before the first Take, and again once the session's queued messages have arrived. If it returns false, Stored
-	// messages only fill topics on which nothing is retained, and the other methods must not be called.
+	// Begin is called before the first Take, and again once the messages queued in the remote session have arrived. If it returns false,
+	// Stored messages are imported only on topics without a retained message, and the other methods must not be called.
 	Begin() bool
 	// Retains reports whether the messages of Bridge.In[from] are retained here.
 	Retains(from int) bool
 	// Unconfirmed returns the remote topics of retained messages that the bridge once imported, and for which no Stored message has come.
 	Unconfirmed() []string
-	// Finish deletes the retained messages of those topics in `asked` for which still no Stored message has come, and records that both
-	// brokers have the same retained messages again. The argument cluster is the remote cluster's ID, or "".
+	// Finish deletes the local retained message for each remote topic in `asked` for which still no Stored message has come. It then records
+	// that both brokers have the same retained messages again. The argument cluster is the remote cluster's ID, or "".
 	Finish(ctx context.Context, asked []string, cluster string) error
 }
 

@@ -32,8 +32,8 @@ func (d Duration) Or(fallback time.Duration) time.Duration { return cmp.Or(d.Dur
 
 // Secret says where each node finds a secret.
 //
-// The settings are replicated, and name the server that gets the secret. So that they cannot make a node give away its own key or tokens,
-// files must be below Bridge.Dir, and variables must begin with BRIDGE_.
+// A user who changes the replicated settings also chooses the server that gets the secret. To keep that user from making a node send out its own
+// key or tokens, files must be below Bridge.Dir, and environment variables must begin with BRIDGE_.
 type Secret struct {
 	File     string `toml:"file"`
 	Variable string `toml:"variable"`
@@ -84,7 +84,7 @@ func Fingerprint(dir string, s Settings) [sha256.Size]byte {
 	var all []byte
 	for _, name := range slices.Sorted(slices.Values(fileNames(reflect.ValueOf(s)))) {
 		if name != "" {
-			data, _ := files.ReadPEM(filepath.Join(dir, name)) // Load says what is wrong
+			data, _ := files.ReadPEM(filepath.Join(dir, name)) // Settings.Load reports any error
 			all = fmt.Appendf(all, "%q", data)
 		}
 	}

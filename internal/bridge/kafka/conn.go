@@ -35,7 +35,7 @@ type conn struct {
 	committed       connector.RecordID
 	targetPositions map[string]connector.RecordID // by topic
 	failure         lastFailure
-	serial          int64 // the serial number of the last stored position
+	serial          int64 // the serial number of the last stored position; see position.go
 }
 
 // backoff is the pause before a request is repeated because Kafka is still ending the previous transaction.
@@ -58,9 +58,9 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	}
 	return func(ctx context.Context, lease connector.Lease) (connector.Conn, error) {
 		c := &conn{settings: s, bridge: b, targetPositions: map[string]connector.RecordID{}}
-		// Kafka 4 adds a second transaction protocol. storePositions uses the first, which all brokers support.
+		// Kafka 4 adds a new transaction protocol. Stay at the versions of 3.7: storePositions uses the old one, which all brokers support.
 		versions := kversion.V3_7_0()
-		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock broker encodes later versions of these two answers wrongly
+		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock broker garbles newer versions of this answer and the next
 		versions.SetMaxKeyVersion(kmsg.ListOffsets.Int16(), 3)
 		c.options = []kgo.Opt{
 			kgo.SeedBrokers(s.Brokers...), kgo.Dialer(s.Dialer(c.watch(lease), encryption)), kgo.ClientID(b.ID()),
@@ -83,8 +83,8 @@ func (s *Settings) mechanism(password string) sasl.Mechanism {
 	return plain.Auth{User: s.Username, Pass: password}.AsMechanism()
 }
 
-// watch wraps the lease (this node's right to send), so that its expiry cancels all requests. Otherwise the Kafka client would repeat a
-// write that the lease prevents until the timeout.
+// watch wraps the lease (this node's right to send), so that its expiry cancels all requests. Otherwise the Kafka client would keep
+// retrying, until the timeout, a write that the expired lease blocks.
 func (c *conn) watch(lease connector.Lease) connector.Lease {
 	leased, expire := context.WithCancel(context.Background())
 	c.leased = leased
@@ -100,7 +100,7 @@ func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	s, b := c.settings, c.bridge
 	options := append(slices.Clone(c.options),
 		kgo.ProducerBatchCompression(codecs[s.Compression]()), kgo.ProducerBatchMaxBytes(s.maxBytes()), kgo.AllowAutoTopicCreation(),
-		// A batch is buffered whole before it leaves, so that a failure also stops all later records of its partition.
+		// Buffer the whole batch before sending any of it, so that a failed record also stops all later records of its partition.
 		kgo.ManualFlushing(), kgo.MaxBufferedRecords(math.MaxInt32), kgo.WithLogger(&c.failure), kgo.WithHooks(&c.failure),
 	)
 	if b.Out && s.transactional() {
@@ -118,8 +118,8 @@ func (c *conn) open(ctx context.Context) (_ connector.Conn, err error) {
 	return c, nil
 }
 
-// takeOver fences off the node that ran the bridge before, so that Kafka ends that node's open transaction. Then it reads the bridge's
-// position from Kafka.
+// takeOver claims the transactional ID. Kafka then rejects writes from the node that ran the bridge before, and ends that node's open
+// transaction. Afterwards takeOver reads the bridge's position from Kafka.
 func (c *conn) takeOver(ctx context.Context) error {
 	if err := c.client.Ping(ctx); err != nil || c.id == "" {
 		return err
@@ -135,7 +135,7 @@ func (c *conn) takeOver(ctx context.Context) error {
 		return fmt.Errorf("transactional id %s: %w", c.id, err)
 	}
 	if err := retry(ctx, func() error { return c.loadPosition(ctx) }); err != nil {
-		return fmt.Errorf("read the place from group %s: %w", c.id, err)
+		return fmt.Errorf("read the position from group %s: %w", c.id, err)
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (c *conn) TargetPositions() map[string]connector.RecordID { return c.target
 
 func (c *conn) Close() { c.client.Close() }
 
-// retried extracts the error code for which the client retries records. The client only logs it, in a summary at debug level.
+// retried extracts, from the Kafka client's debug log, the error that made it retry records. The client reports it nowhere else.
 var retried = regexp.MustCompile(`retrying@[^(]*\((.*?)\)}`)
 
 // lastFailure keeps the last error after which the client has retried. The client shows such errors only to loggers and hooks.

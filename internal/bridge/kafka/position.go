@@ -17,12 +17,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// The bridge's position is stored as the metadata of a consumer group's offset, which a transaction can include without a topic of its own.
-// An offset must belong to a partition, so it goes to partition 0 of a topic that the transaction writes to. The offset itself is a serial
-// number, which identifies the newest position among those of several topics.
+// The bridge stores its position in the metadata of a consumer group's offset, since a transaction can commit that without an extra topic.
+// An offset must belong to a partition, so the bridge uses partition 0 of a topic that the transaction writes to. The offset's value is a
+// serial number: if several topics have a stored position, the one with the highest number is the newest.
 //
 // While records wait for a missing or forbidden topic, the position cannot move. Each topic that is written to then gets the metadata
-// "POSITION LAST RULES", where LAST is its own last record, and RULES is Bridge.RulesHash.
+// "POSITION LAST RULES", where LAST is the ID of the last record written to that topic, and RULES is Bridge.RulesHash.
 
 // loadPosition reads the newest position.
 func (c *conn) loadPosition(ctx context.Context) error {

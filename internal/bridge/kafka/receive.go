@@ -20,16 +20,16 @@ import (
 )
 
 const (
-	fetchBytes      = 4 << 20         // from one broker at a time
-	refreshInterval = 5 * time.Second // between metadata requests, which find new partitions and show that Kafka is up
+	fetchBytes      = 4 << 20         // the most bytes to fetch from a broker in one request
+	refreshInterval = 5 * time.Second // time between metadata requests, which find new partitions and show that Kafka is up
 )
 
-// consumer reads all partitions of the bridge's topics. It joins no group: the offsets are in the replicated state.
+// consumer reads all partitions of the bridge's topics. It joins no consumer group: FoxMQ's replicated state keeps the offsets.
 type consumer struct {
 	*conn
 	reader  *kgo.Client
 	inbox   connector.Inbox
-	offsets map[string]connector.Offset // of the last record that was read from each source
+	offsets map[string]connector.Offset // the offset of the last record read, by partition (see topic.sources)
 	topics  map[string]*topic
 }
 
@@ -37,7 +37,7 @@ type topic struct {
 	from     int // index in Bridge.In
 	identity identity
 	reported [16]byte // the topic's ID at the last refresh
-	sources  []string // by partition; nil while the topic is not being read
+	sources  []string // each partition's name in consumer.offsets; nil while the topic is not being read
 	failed   bool     // reading has failed since the last refresh
 }
 
@@ -48,7 +48,7 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	}
 	reader, err := kgo.NewClient(append(c.options,
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(500*time.Millisecond),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(), // so that their offsets do not look like a loss
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.KeepControlRecords(), // else their offsets would look like lost records
 	)...)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	defer reader.Close()
 	r := &consumer{conn: c, reader: reader, inbox: inbox, offsets: offsets, topics: map[string]*topic{}}
 	var known map[string]identity
-	_ = json.Unmarshal([]byte(c.bridge.Note.Get()), &known) // the note may be empty, or from another connector
+	_ = json.Unmarshal([]byte(c.bridge.Note.Get()), &known) // an error is harmless: the note may be empty, or from another connector
 	for i, from := range slices.Backward(c.bridge.In) {
 		r.topics[from.Name] = &topic{from: i, identity: known[from.Name]}
 	}
@@ -171,7 +171,7 @@ func (c *consumer) decode(fetches kgo.Fetches) (messages []connector.Incoming) {
 	return messages
 }
 
-// advance records the offset of a record, and reports whether to import it. The argument start is the partition's oldest offset.
+// advance notes k's offset as read, and reports whether to import k. The argument start is the partition's oldest offset.
 func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
 	if int(k.Partition) >= len(t.sources) {
 		return false
@@ -180,7 +180,7 @@ func (c *consumer) advance(t *topic, k *kgo.Record, start int64) bool {
 	last, begun := c.offsets[source]
 	switch lost := min(start, k.Offset) - int64(last[0]) - 1; {
 	case !begun && (k.Attrs.IsControl() || k.Timestamp.UnixMilli() < c.settings.Since.UnixMilli()):
-		return false // for a time in the future, Kafka answers with the partition's end
+		return false // check the time here too: if Since is in the future, Kafka just starts at the partition's end
 	case begun && k.Offset <= int64(last[0]) && t.identity.Label != t.identity.ID:
 		t.identity.Label = t.identity.ID // the stored offsets belong to an earlier topic of this name, which had no ID
 		c.drop(k.Topic, nil)
@@ -214,10 +214,10 @@ const noID = "00000000000000000000000000000000"
 // identities are kept in the replicated state (connector.Note), by topic name.
 type identity struct {
 	ID    string `json:"id"`    // the last topic ID that the brokers have reported
-	Label string `json:"label"` // the ID when reading began
+	Label string `json:"label"` // the LABEL in the offsets' names: the topic ID when reading began
 }
 
-// identify returns the identity of a topic for which the brokers report id. The label stays if they merely start or stop reporting IDs.
+// identify returns a topic's identity, given the ID that the brokers report. The label is kept if they only start or stop reporting IDs.
 func (c *consumer) identify(name, id string) identity {
 	known := c.topics[name].identity
 	if known.ID == id || known.ID != "" && id == noID {
@@ -247,7 +247,7 @@ func (c *consumer) storeIdentities(ctx context.Context) error {
 	for name, t := range c.topics {
 		known[name] = t.identity
 	}
-	if note, _ := json.Marshal(known); string(note) != c.bridge.Note.Get() { // strings cannot fail
+	if note, _ := json.Marshal(known); string(note) != c.bridge.Note.Get() { // encoding strings cannot fail
 		return c.bridge.Note.Set(ctx, string(note))
 	}
 	return nil

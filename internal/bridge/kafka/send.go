@@ -20,7 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// bisectTime bounds the search for further rejected records once one has been found. A broken connection would lose the findings.
+// bisectTime limits the search for more rejected records once one is found, since a broken connection would lose the search's results.
 const bisectTime = 2 * time.Second
 
 // entry is a record on its way to Kafka.
@@ -61,7 +61,7 @@ func (c *conn) encode(r *connector.Record) kgo.Record {
 	if c.settings.Format == "json" {
 		k.Value = r.JSON(c.bridge, r.Topic)
 	} else if k.Value = r.Body(c.bridge); k.Value == nil {
-		k.Value = []byte{} // nil would be a tombstone
+		k.Value = []byte{} // to Kafka a nil value means "delete this key"
 	}
 	text := make([]byte, 0, 160) // one allocation for all values
 	r.Headers(c.bridge.Cluster, func(name, value string) {
@@ -71,9 +71,9 @@ func (c *conn) encode(r *connector.Record) kgo.Record {
 	return k
 }
 
-// check finds invalid records without asking a broker, which would abort the transaction.
+// check detects invalid records locally, because a rejection by a broker would abort the transaction.
 func (c *conn) check(k *kgo.Record) error {
-	const recordOverhead, headerOverhead = 96, 6 // upper bounds that include the header of a batch
+	const recordOverhead, headerOverhead = 96, 6 // upper bounds; recordOverhead includes the header of a Kafka batch
 	size := recordOverhead + len(k.Key) + len(k.Value)
 	for _, h := range k.Headers {
 		size += headerOverhead + len(h.Key) + len(h.Value)
@@ -84,8 +84,8 @@ func (c *conn) check(k *kgo.Record) error {
 	return CheckTopic(k.Topic)
 }
 
-// rejected reports whether Kafka objects to the content of a batch. It does not say which record is to blame, or whether
-// they are only too large together.
+// rejected reports whether err means that Kafka rejects the content of a batch. Kafka does not say which record is to blame, or whether the
+// records are only too large together.
 func rejected(err error) bool {
 	code, _ := errors.AsType[*kerr.Error](err)
 	return slices.Contains([]*kerr.Error{
@@ -137,7 +137,7 @@ func (c *conn) sendTransaction(ctx context.Context, batch []entry, outcomes []er
 	}
 	err := c.withTimeout(ctx, func(ctx context.Context) error {
 		if err := retry(ctx, func() error { return c.storePositions(ctx, c.positions(batch, through)) }); err != nil {
-			return fmt.Errorf("store the place in group %s: %w", c.id, err)
+			return fmt.Errorf("store the position in group %s: %w", c.id, err)
 		}
 		return c.client.EndTransaction(ctx, kgo.TryCommit)
 	})
@@ -183,8 +183,8 @@ func (c *conn) abort(ctx context.Context) error {
 	return c.withTimeout(ctx, func(ctx context.Context) error { return c.client.EndTransaction(ctx, kgo.TryAbort) })
 }
 
-// produce writes entries and returns those that were rejected; one that is rejected alone is refused. A transaction cannot go
-// on after a rejection, so it is restarted.
+// produce writes entries and returns those that Kafka rejected. If the batch is a single entry, a rejection is final and becomes its
+// outcome. A transaction cannot continue after a rejection, so produce then restarts it.
 func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ error) {
 	results, err := c.flush(ctx, batch)
 	for i, result := range results {
@@ -209,7 +209,7 @@ func (c *conn) produce(ctx context.Context, batch []entry) (suspects []entry, _ 
 	return suspects, err
 }
 
-// flush returns Kafka's answer to each entry, or none after an error.
+// flush sends the entries and returns Kafka's answer to each. If it returns an error, it returns no answers.
 func (c *conn) flush(ctx context.Context, batch []entry) ([]error, error) {
 	batch = slices.Clone(batch) // the client writes to the records
 	results := make([]error, len(batch))
@@ -230,7 +230,7 @@ func (c *conn) flush(ctx context.Context, batch []entry) ([]error, error) {
 	return results, nil
 }
 
-// maxTargets bounds the topics that a connection remembers. Publishers may choose their names.
+// maxTargets bounds the number of topics in conn.found. It is needed because topic names may come from publishers.
 const maxTargets = 50_000
 
 // describe requests the metadata of topics. That creates them if the brokers create topics automatically.
@@ -249,13 +249,13 @@ func describe(ctx context.Context, client *kgo.Client, names iter.Seq[string]) (
 	return slices.DeleteFunc(response.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic == nil }), nil
 }
 
-// forbids reports whether the brokers say that the user lacks a right to a topic. Not all brokers list the rights.
+// forbids reports whether the topic's metadata shows that the user lacks a right. It returns false if the broker lists no rights.
 func forbids(t *kmsg.MetadataResponseTopic, right kmsg.ACLOperation) bool {
 	return t.AuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0 && t.AuthorizedOperations&(1<<right) == 0
 }
 
-// unwritable returns why a topic cannot be written to. It only looks for errors after which the producer would fail the records of all
-// topics.
+// unwritable returns why a topic cannot be written to, or nil. It only looks for errors that would make the producer fail the records of
+// all other topics too.
 func (c *conn) unwritable(t *kmsg.MetadataResponseTopic) error {
 	switch code := t.ErrorCode; {
 	case code == kerr.UnknownTopicOrPartition.Code || code == kerr.TopicAuthorizationFailed.Code:
@@ -263,7 +263,7 @@ func (c *conn) unwritable(t *kmsg.MetadataResponseTopic) error {
 	case forbids(t, kmsg.ACLOperationWrite):
 		return errors.New("the user lacks the permission Write")
 	case c.id != "" && forbids(t, kmsg.ACLOperationRead):
-		return errors.New("the user lacks the permission Read, which storing the place needs")
+		return errors.New("the user lacks the permission Read, which storing the position needs")
 	}
 	return nil
 }

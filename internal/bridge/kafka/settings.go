@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// Settings are the keys of a bridge to Kafka.
+// Settings are the keys of [bridge.kafka] in bridges.toml.
 type Settings struct {
 	connector.Network
 	connector.Login
@@ -20,11 +20,11 @@ type Settings struct {
 	TLS             *bool     `toml:"tls"`
 	SASL            string    `toml:"sasl"`
 	Transactions    *bool     `toml:"transactions"`     // default: true
-	TransactionalID string    `toml:"transactional-id"` // also names the group that stores the position
-	Format          string    `toml:"format"`           // of a record's value
+	TransactionalID string    `toml:"transactional-id"` // also names the consumer group that stores the position
+	Format          string    `toml:"format"`           // a record's value: "payload" (default) or "json"
 	Compression     string    `toml:"compression"`
 	MaxMessageBytes int32     `toml:"max-message-bytes"`
-	Since           time.Time `toml:"since"` // where reading begins the first time
+	Since           time.Time `toml:"since"` // the time from which to read a partition that has no stored offset
 }
 
 // Check implements connector.Settings.
@@ -56,7 +56,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 
 func (s *Settings) transactional() bool { return s.Transactions == nil || *s.Transactions }
 
-// maxBytes defaults to Kafka's own default of max.message.bytes.
+// maxBytes returns MaxMessageBytes, or else Kafka's default for max.message.bytes.
 func (s *Settings) maxBytes() int32 { return cmp.Or(s.MaxMessageBytes, 1<<20+12) }
 
 // CheckTopic returns an error unless Kafka allows the name for a topic.

@@ -29,7 +29,7 @@ type conn struct {
 	stop     context.CancelFunc // unblocks the client's reading goroutine if the queue is full
 	pinging  sync.Mutex
 
-	arrived, acknowledged atomic.Uint64 // messages
+	arrived, acknowledged atomic.Uint64 // numbers of messages received from the broker, and acknowledged to it
 }
 
 func open(ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn, o client.Options) (connector.Conn, error) {
@@ -45,8 +45,8 @@ func open(ctx context.Context, s *Settings, b connector.Bridge, socket net.Conn,
 		}
 		return nil, err
 	}
-	// Nothing drains the queue before Receive runs. So subscribe here only if no messages can arrive before a SUBACK: neither those queued
-	// in the session, nor the retained messages of an earlier filter.
+	// Nothing drains the queue before Receive runs, and a full queue would block the SUBACK. So subscribe here only if no message can precede
+	// a SUBACK: neither one queued in the session, nor a retained message for an earlier filter. Otherwise Receive subscribes.
 	if len(b.In) == 0 || len(b.In) == 1 && !c.client.Connack().SessionPresent {
 		if err := c.subscribe(ctx, false); err != nil {
 			c.Close()
@@ -60,12 +60,12 @@ func (c *conn) Committed() connector.RecordID { return connector.RecordID{} }
 
 func (c *conn) Close() {
 	c.stop()
-	// DISCONNECT flushes the last acknowledgements, unless the broker has stopped reading.
+	// Disconnect also writes the last acknowledgements. It blocks if the broker has stopped reading, so close after a second.
 	defer time.AfterFunc(time.Second, c.client.Close).Stop()
 	c.client.Disconnect()
 }
 
-// ping returns when the broker has read what was sent before.
+// ping waits for a PINGRESP, which shows that the broker has read everything sent before.
 func (c *conn) ping(ctx context.Context) error {
 	c.pinging.Lock()
 	defer c.pinging.Unlock()

@@ -21,7 +21,7 @@ import (
 // quietTime is how long catchUp waits for the broker to send more.
 const quietTime = 250 * time.Millisecond
 
-// delivery is a message that is not acknowledged yet.
+// delivery is a message from the broker that the bridge has not acknowledged yet.
 type delivery struct {
 	connector.Incoming
 	packetID uint16
@@ -31,7 +31,7 @@ type delivery struct {
 // arrive queues a received message. It runs on the client's reading goroutine.
 func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 	if len(c.bridge.In) == 0 {
-		return // left over from earlier settings, and nobody drains the queue
+		return // it is for a subscription of earlier settings, and nothing would drain the queue
 	}
 	c.arrived.Add(1)
 	m := connector.Message{
@@ -80,8 +80,8 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 	return group.Wait()
 }
 
-// take passes a batch to the inbox, and then acknowledges it. Messages that have been in this cluster before are left out, except those
-// from the broker's retained store if `mirrors` is set.
+// take passes a batch to the inbox, and then acknowledges it. It leaves out duplicates and messages that have been in this cluster before.
+// If `mirrors` is set, the inbox gets the broker's stored retained messages even if they have been here, to compare them with ours.
 func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, seen deduplicator, batch []delivery) error {
 	var messages []connector.Incoming
 	cluster := c.cluster()
@@ -113,8 +113,8 @@ func (c *conn) cluster() string {
 	return ""
 }
 
-// catchUp returns when the broker has had the chance to send more: what has arrived so far is acknowledged, and the quiet
-// time and a round trip have passed since.
+// catchUp waits until the broker has had the chance to send more messages: all that have arrived so far are acknowledged, and after that
+// quietTime and one round trip have passed.
 func (c *conn) catchUp(ctx context.Context) error {
 	for arrived, done := c.arrived.Load(), false; !done; {
 		done = c.acknowledged.Load() >= arrived
@@ -125,21 +125,21 @@ func (c *conn) catchUp(ctx context.Context) error {
 	return c.ping(ctx)
 }
 
-// buckets exceeds the bridge's Receive Maximum, so the messages in flight fall into different buckets.
+// buckets is the number of the deduplicator's buckets. It exceeds the bridge's Receive Maximum, so messages in flight do not share one.
 const buckets = 1024
 
 // deduplicator recognises messages that a broker sends again because their acknowledgements were lost. They have the DUP flag and their
 // original packet ID [MQTT-4.4.0-1].
 //
-// The packet ID selects a bucket. Each bucket has an offset in the replicated state (see connector.Incoming.Source), which is updated
-// atomically with the message. The offset is the count of the bucket's messages and a hash of the last one. That pair is also the message's
-// ID.
+// The packet ID selects a bucket. For each bucket the replicated state keeps an offset (see connector.Incoming.Source), which is updated
+// atomically with the import of a message. Here an offset is a pair: the number of messages that the bucket has had, and a hash of the last
+// one. The pair also serves as the message's ID.
 type deduplicator struct {
 	bridge  string
 	offsets map[string]connector.Offset
 }
 
-// admit gives a message its ID, and returns false if it has certainly been ordered before.
+// admit gives a message its ID. It returns false if the message is certainly a duplicate of one that the cluster has imported.
 func (r deduplicator) admit(d *delivery) bool {
 	if d.QoS == 0 {
 		return true
@@ -156,14 +156,14 @@ func (r deduplicator) admit(d *delivery) bool {
 	return true
 }
 
-// countsUp reports whether the broker counts its packet IDs upwards, and so overwrites a bucket before it reuses an ID. Other brokers take
-// the lowest free ID, which never exceeds the number of buckets. They may reuse an ID for a new message with the same content, which must
-// not be lost.
+// countsUp reports whether the broker assigns increasing packet IDs. Such a broker overwrites a bucket before it reuses an ID, so an equal
+// hash proves a duplicate. Other brokers take the lowest free ID, which never exceeds the number of buckets. They may reuse an ID for a new
+// message with the same content, which must not be dropped.
 func (r deduplicator) countsUp(packetID uint16) bool {
 	return packetID > buckets || uint16(r.offsets["1"][1]) > buckets
 }
 
-// hash returns a hash of the message whose low 16 bits are the packet ID. It leaves out the properties, which a broker may reorder.
+// hash hashes a message's topic and payload, and puts the packet ID in the low 16 bits. It omits properties, which a broker may reorder.
 func (r deduplicator) hash(d *delivery) uint64 {
 	h := sha256.New()
 	fmt.Fprintf(h, "%s %s\x00", r.bridge, d.Topic)

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// The session's backlog counts as received when a round trip brings fewer messages than Mosquitto's default window, or after
-	// backlogRounds round trips.
+	// The messages queued in the session count as received once a round trip brings fewer than backlogWindow (Mosquitto's default limit of
+	// messages in flight), or after backlogRounds round trips.
 	backlogWindow = 20
 	backlogRounds = 20
-	// maxProbes bounds the topics that are probed at a time. Cloud brokers allow a connection about 50 filters.
+	// maxProbes bounds the topics that conn.probe subscribes to at a time. Cloud brokers allow about 50 filters per connection.
 	maxProbes = 32
 )
 
-// syncRetained fetches the broker's retained messages. The session alone misses some of their changes: brokers queue nothing at QoS 0, and
-// a limited number at QoS 1.
+// syncRetained fetches the broker's retained messages. A persistent session alone would miss some changes to them during an outage, because
+// brokers queue no messages at QoS 0, and only a limited number at QoS 1.
 func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error {
 	strays := without(c.session.Filters, c.bridge.In)
 	if c.client.Connack().SessionPresent {
@@ -42,7 +42,7 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 		return err
 	}
 	var asked []string
-	if !slices.ContainsFunc(strays, func(from connector.From) bool { return from.QoS == probeMark }) { // a leftover probe may have made the broker disconnect
+	if !slices.ContainsFunc(strays, func(from connector.From) bool { return from.QoS == probeMark }) { // a leftover probe may have caused a disconnect
 		granted := c.session.Filters
 		for names := range slices.Chunk(slices.DeleteFunc(mirror.Unconfirmed(), func(name string) bool { return match(granted, name) < 0 }), maxProbes) {
 			answered, err := c.probe(ctx, names)
@@ -55,8 +55,8 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 	return mirror.Finish(ctx, asked, c.cluster())
 }
 
-// awaitBacklog waits for the messages queued in the session. Otherwise those with the retain flag would seem to come from the broker's
-// retained store.
+// awaitBacklog waits for the messages queued in the session. Otherwise queued messages with the retain flag would be mistaken for the
+// retained messages that the broker sends after a SUBSCRIBE.
 func (c *conn) awaitBacklog(ctx context.Context) error {
 	for round, before := 0, uint64(0); round < backlogRounds; round++ {
 		err := c.catchUp(ctx)
@@ -73,8 +73,8 @@ func (c *conn) awaitBacklog(ctx context.Context) error {
 // them.
 const probeMark = 3
 
-// probe subscribes to single topics for their retained messages, and returns those that the broker has granted. A wildcard is not enough to
-// prove that a message is gone: Mosquitto drops what exceeds its queue, and some cloud brokers send none for wildcards.
+// probe subscribes briefly to exact topics to get their retained messages, and returns the topics granted. Silence after a wildcard filter
+// does not prove a message gone: Mosquitto drops messages that overflow its queue, and some cloud brokers send none for wildcards.
 func (c *conn) probe(ctx context.Context, names []string) (asked []string, _ error) {
 	var probes, filters []connector.From // a topic that equals a filter of the bridge keeps that filter's options
 	for _, name := range names {
@@ -127,12 +127,12 @@ func (c *conn) request(ctx context.Context, filters []connector.From, send func(
 	return nil
 }
 
-// maxReplayTopics bounds the topics that a replay remembers. It is the most retained messages that a cluster keeps.
+// maxReplayTopics bounds the topics in replay.first. It equals the most retained messages that a cluster keeps.
 const maxReplayTopics = 1 << 20
 
-// replay distinguishes messages from the broker's retained store from new ones. A bridge gets the retain flag on both, and MQTT does not
-// mark the end of the store. But the store has one message per topic and is sent first. So the first retained message of each topic counts
-// as stored, from a SUBSCRIBE until no new topics appear.
+// replay tells the retained messages that a broker sends after a SUBSCRIBE ("stored" ones) from new publishes. A bridge gets the retain
+// flag on both, and MQTT does not mark the last stored one. But there is one stored message per topic, and it comes first. So each topic's
+// first message with the retain flag counts as stored, from a SUBSCRIBE until no new topics appear.
 type replay struct {
 	mu      sync.Mutex
 	filters []connector.From        // empty: no replay is under way
@@ -142,13 +142,13 @@ type replay struct {
 
 // firstMessage is the first retained message that has arrived on a topic.
 type firstMessage struct {
-	payload uint64 // a hash
+	payload uint64 // hash of the payload
 	copies  int    // how often it has arrived; math.MaxInt32 once another message has followed
 }
 
 var seed = maphash.MakeSeed()
 
-// expect begins or extends a replay.
+// expect announces that the broker is about to send the retained messages for these filters. It begins or extends a replay.
 func (r *replay) expect(filters []connector.From) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,7 +158,7 @@ func (r *replay) expect(filters []connector.From) {
 	}
 }
 
-// stored reports whether a message comes from the store.
+// stored reports whether p is a retained message that the broker sends because of a SUBSCRIBE, and not a new publish.
 func (r *replay) stored(p *mqtt.Publish) bool {
 	if !p.Retain {
 		return false
@@ -201,7 +201,7 @@ func (r *replay) over() bool {
 	return true
 }
 
-// end ends the replay in any case.
+// end ends the replay, even if new topics are still appearing.
 func (r *replay) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Send publishes in rounds. A round has at most Settings.Window records per key. After a failure, the key's other records are not sent.
+// Send publishes in rounds of at most Settings.Window records per Record.Key. After a record fails, its key gets no further round.
 func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	outcomes, window := connector.Unsent(len(records)), c.settings.window()
 	failed := func(i int) bool { return !connector.Finished(outcomes[i]) }
@@ -99,9 +99,9 @@ func (c *conn) packet(r *connector.Record) *mqtt.Publish {
 }
 
 var (
-	// final are the reason codes of a PUBACK that another try does not change.
+	// final lists the PUBACK reason codes after which retrying the message is pointless.
 	final = []mqtt.ReasonCode{mqtt.NotAuthorized, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
-	// fatal are the reason codes of a DISCONNECT that blame a message.
+	// fatal lists the DISCONNECT reason codes which show that a sent message caused the disconnect.
 	fatal = []mqtt.ReasonCode{mqtt.MalformedPacket, mqtt.ProtocolError, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
 )
 
@@ -118,7 +118,7 @@ func check(p *mqtt.Publish) error {
 	if !topic.ValidName(p.Topic) {
 		return &connector.Refusal{Reason: fmt.Sprintf("%.60q is not a topic name", p.Topic)}
 	}
-	f, _ := mqtt.ParseForward(p.Forward) // the bridge has encoded them
+	f, _ := mqtt.ParseForward(p.Forward) // cannot fail: the bridge itself encoded the properties
 	texts := []string{p.Topic, f.ContentType, f.ResponseTopic}
 	for name, value := range f.UserProperties.All() {
 		texts = append(texts, name, value)

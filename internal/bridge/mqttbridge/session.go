@@ -25,12 +25,12 @@ const (
 // session is what the cluster knows about the bridge's session on the broker; it is kept in the replicated state (connector.Note). A
 // CONNACK only says that a session exists, not that it has the subscriptions which the settings ask for.
 type session struct {
-	Filters []connector.From `json:"filters,omitempty"` // what the broker has granted
-	// Unsure says that a CONNECT was sent but its answer not stored. It may have replaced a lost session with an empty one.
+	Filters []connector.From `json:"filters,omitempty"` // the subscriptions that the broker has granted
+	// Unsure says that a CONNECT was sent but its result not stored. If the broker had lost the session, that CONNECT made an empty one.
 	Unsure bool `json:"unsure,omitempty"`
 	// Replaying has the filters whose retained messages may not all have arrived.
 	Replaying []connector.From `json:"replaying,omitempty"`
-	// Failed has the filters for which the broker has refused or disconnected, the latest last. They are retried after the others.
+	// Failed has the filters whose SUBSCRIBE was refused or ended the connection, the latest last. They are retried after the others.
 	Failed []connector.From `json:"failed,omitempty"`
 	// Doublings is how often the delay before retrying the failed filters has doubled.
 	Doublings int `json:"doublings,omitempty"`
@@ -72,7 +72,7 @@ func (c *conn) syncFilters(ctx context.Context) error {
 		if err := c.catchUp(ctx); err != nil {
 			return err
 		}
-		c.session.Unsure = c.arrived.Load() == 0 // an empty session gets no messages
+		c.session.Unsure = c.arrived.Load() == 0 // any message proves that the session still has its subscriptions
 	}
 	err := c.fetch(ctx, false)
 	for s := &c.session; err == nil && len(s.Failed) > 0; err = c.fetch(ctx, true) {
@@ -122,9 +122,9 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 		return err
 	}
 	c.replay.expect(s.Replaying)
-	for _, from := range missing { // one by one: cloud brokers limit the filters per packet, and a refusal can name its filter
+	for _, from := range missing { // one per packet: cloud brokers limit that, and a failure then points to its filter
 		if err := c.add(ctx, from); err != nil {
-			_ = c.storeSession(ctx, *s) // at worst the granted filters are sent again
+			_ = c.storeSession(ctx, *s) // if this fails, the next connection merely subscribes again
 			return fmt.Errorf("filter %s: %w", from.Name, err)
 		}
 	}
@@ -134,7 +134,7 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 	return c.storeSession(ctx, *s)
 }
 
-// add subscribes to one filter, and reports a refusal as a problem of the bridge. It returns the connection's error.
+// add subscribes to one filter, and reports a failure as a problem of the bridge. It returns an error only if the connection has failed.
 func (c *conn) add(ctx context.Context, from connector.From) error {
 	ctx, cancel := c.settings.withTimeout(ctx)
 	defer cancel()

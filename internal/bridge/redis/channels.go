@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// maxDenied bounds the forbidden channels that a connection remembers. Publishers may choose their names.
+// maxDenied bounds the number of channels in channels.denied. It is needed because channel names may come from publishers.
 const maxDenied = 50_000
 
 // channels is the mode that sends and receives bare payloads by Pub/Sub. Redis does not store them, so only present subscribers get them.
@@ -23,7 +23,7 @@ type channels struct {
 	patterns  []string // the names in Bridge.In
 	forbidden []string // patterns that Redis has not allowed yet
 
-	accepted int            // messages that Redis has taken
+	accepted int            // number of messages that Redis has accepted
 	denied   map[string]int // by forbidden channel: the value of accepted at its first denial
 }
 
@@ -43,7 +43,7 @@ func openChannels(ctx context.Context, base *conn) (connector.Conn, error) {
 	return c, err
 }
 
-// subscribeAllowed subscribes to the patterns that Redis now allows. Each is tried alone first, since Redis refuses all or none.
+// subscribeAllowed subscribes to the patterns that Redis now allows. It tries each alone first: one forbidden pattern fails them all.
 func (c *channels) subscribeAllowed(ctx context.Context) (added bool, _ error) {
 	var allowed, forbidden []string
 	for _, pattern := range c.forbidden {
@@ -72,7 +72,7 @@ func (c *channels) Send(ctx context.Context, records []connector.Record, _ conne
 	for i := range records {
 		pipe.Publish(ctx, records[i].Target, records[i].Body(c.bridge))
 	}
-	published, _ := pipe.Exec(ctx) // each command has its error
+	published, _ := pipe.Exec(ctx) // errors are read from each command below
 	outcomes = connector.Unsent(len(records))
 	for i, command := range published {
 		channel := records[i].Target
@@ -89,8 +89,8 @@ func (c *channels) Send(ctx context.Context, records []connector.Record, _ conne
 	return outcomes, err
 }
 
-// othersAccepted reports whether Redis has accepted a message since it first denied this channel. If not, the bridge's user may have lost
-// all rights.
+// othersAccepted reports whether Redis has accepted any message since it first denied this channel. If not, the bridge's Redis user may
+// have lost all rights, so the message is retried instead of becoming a dead letter.
 func (c *channels) othersAccepted(channel string) bool {
 	if len(c.denied) > maxDenied {
 		clear(c.denied)

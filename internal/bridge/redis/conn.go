@@ -21,7 +21,7 @@ import (
 // logins by Redis (users/sources).
 func init() { logging.Disable() }
 
-// blockTime is how long a read waits for entries. The empty answer after that time shows that Redis is up.
+// blockTime is how long a blocking read waits for stream entries. An empty answer after that time shows that Redis is up.
 const blockTime = 2 * time.Second
 
 // conn is the part of a connection that all modes share.
@@ -29,7 +29,7 @@ type conn struct {
 	settings     *Settings
 	bridge       connector.Bridge
 	client       *redis.Client
-	subscription *redis.PubSub // nil: none
+	subscription *redis.PubSub // nil if the connection does not subscribe
 	committed    connector.RecordID
 }
 
@@ -79,7 +79,7 @@ func (c *conn) Close() {
 	}
 }
 
-// closeOnCancel makes the context interrupt reads, which the library does not.
+// closeOnCancel closes the client when ctx ends, because the library does not interrupt a blocked read by itself.
 func (c *conn) closeOnCancel(ctx context.Context) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { _ = c.client.Close() })
 }
@@ -121,7 +121,7 @@ func (c *conn) fill(ctx context.Context, queue *connector.Queue[*redis.Message])
 	}
 }
 
-// whyAborted returns the error for which a transaction has failed. EXECABORT does not name it.
+// whyAborted returns the error of the command that made a transaction fail, since Redis's EXECABORT error does not name the cause.
 func whyAborted(queued []redis.Cmder, err error) error {
 	for _, command := range queued {
 		if cause := command.Err(); cause != nil && !redis.HasErrorPrefix(cause, "EXECABORT") {
@@ -131,7 +131,7 @@ func whyAborted(queued []redis.Cmder, err error) error {
 	return err
 }
 
-// outcome turns the errors that concern a record's own key or channel into refusals.
+// outcome turns a Redis error about one key or channel (wrong type, no access) into a connector.Refusal. Other errors stay as they are.
 func outcome(err error) error {
 	if redis.HasErrorPrefix(err, "WRONGTYPE") || redis.HasErrorPrefix(err, "NOPERM") && strings.Contains(err.Error(), "to access") {
 		return &connector.Refusal{Reason: err.Error()}

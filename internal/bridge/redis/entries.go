@@ -18,7 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// readCount bounds the entries that are read from one stream at once. Redis has no bound in bytes.
+// readCount bounds the number of entries read from one stream at once. Redis offers no way to bound their size in bytes.
 const readCount = 256
 
 func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
@@ -50,7 +50,7 @@ func (c *streams) Receive(ctx context.Context, inbox connector.Inbox) error {
 		if readable == nil {
 			pace.Sleep(ctx, blockTime)
 			err = ctx.Err()
-		} else if err = c.read(ctx, readable, inbox); connector.Refused(outcome(err)) { // Redis does not say which key it is
+		} else if err = c.read(ctx, readable, inbox); connector.Refused(outcome(err)) { // Redis does not name the bad stream; probe again
 			readable, err = nil, nil
 		}
 	}
@@ -88,7 +88,7 @@ func (c *streams) probe(ctx context.Context, all []*streamCursor) (readable []*s
 	return readable, nil
 }
 
-// read hands the next entries of the streams to the inbox. The library's XRead would lose the order of the fields.
+// read passes the streams' next entries to the inbox. It avoids the library's XRead, which loses the order of an entry's fields.
 func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox connector.Inbox) error {
 	command := []any{"XREAD", "COUNT", readCount, "BLOCK", blockTime.Milliseconds(), "STREAMS"}
 	var ids []any
@@ -126,7 +126,7 @@ func (c *streams) read(ctx context.Context, streams []*streamCursor, inbox conne
 	return inbox.Take(ctx, messages)
 }
 
-// message converts the fields of an entry. Without a payload among them, they become a JSON object.
+// message converts the fields of a stream entry to a message. Without a field "payload", the payload is all fields as a JSON object.
 func message(from connector.From, fields []any) connector.Message {
 	m := connector.Message{Topic: from.Name, QoS: from.QoS}
 	var headers [][2]string
@@ -145,13 +145,13 @@ func message(from connector.From, fields []any) connector.Message {
 		}
 	}
 	if m.Payload == nil {
-		m.Payload, _ = json.Marshal(maps.Collect(all)) // strings cannot fail
+		m.Payload, _ = json.Marshal(maps.Collect(all)) // encoding strings cannot fail
 	}
 	m.SetHeaders(all)
 	return m
 }
 
-// named takes apart a reply of the form [name, [items]]. Any other form gives nothing.
+// named splits a reply of the form [name, [items]]. For any other form it returns zero values.
 func named(reply any) (name string, items []any) {
 	if pair, _ := reply.([]any); len(pair) == 2 {
 		items, _ = pair[1].([]any)
@@ -165,8 +165,8 @@ func text(reply any) string {
 	return s
 }
 
-// findLoss advances the cursor past the entries that were just read, and reports a loss if others were deleted before them. IDs do not show
-// gaps, but Redis 7 counts all entries ever added. Without that count, a loss is presumed if the previously read entry is gone.
+// findLoss advances the cursor past the entries just read, and reports a loss if earlier ones were deleted unread. Entry IDs do not reveal
+// gaps, so it uses Redis 7's count of all entries ever added. Without that count, it presumes a loss if the last entry read before is gone.
 func (c *streams) findLoss(ctx context.Context, s *streamCursor, read []connector.Offset) {
 	begun, counted, n := s.begun, s.count >= 0, int64(len(read))
 	if n > 0 {
@@ -176,7 +176,7 @@ func (c *streams) findLoss(ctx context.Context, s *streamCursor, read []connecto
 		s.count += n
 	}
 	info, err := c.client.XInfoStream(ctx, s.name).Result()
-	if err != nil { // the user may lack the command; the next read shows other errors
+	if err != nil { // the Redis user may not be allowed to run XINFO; any other error will also hit the next read
 		return
 	}
 	count := s.count

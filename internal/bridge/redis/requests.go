@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// The names that workers written for the broker mqttd expect. A worker is a program that answers requests through Redis.
+// A worker is a program that answers MQTT requests through Redis. These names are the ones that workers for the mqttd broker expect.
 const (
 	requestPrefix   = "mqttd:request:"
 	requestChannel  = "mqttd:mcp:requests"
@@ -23,20 +23,20 @@ const (
 
 var errNoWorker = errors.New("no worker has subscribed to " + requestChannel)
 
-// response is what a worker publishes.
+// response is the JSON object that a worker publishes as its answer.
 type response struct {
 	ID      string `json:"correlation_id"`
 	Payload []byte `json:"payload_b64"`
 }
 
-// request is what workers get. Its ID is the record's, since two clients may choose the same correlation data.
+// request is the JSON object sent to workers. Its ID is the record's ID, since two clients may choose the same correlation data.
 type request struct {
 	response
 	Topic         string `json:"topic"`
 	ResponseTopic string `json:"response_topic"`
 }
 
-// openRequest is kept in Redis until the response comes, so that whichever node runs the bridge then can deliver the response.
+// openRequest is stored in Redis until the response comes, so that the response can be delivered even if the bridge moves to another node.
 type openRequest struct {
 	request
 	Bridge          string `json:"bridge"`
@@ -44,7 +44,7 @@ type openRequest struct {
 	QoS             byte   `json:"qos"`
 }
 
-// requests hands messages that have a response topic to workers, and publishes their responses.
+// requests is the mode that passes messages with a response topic to workers, and publishes the workers' responses in the cluster.
 type requests struct{ *conn }
 
 func openRequests(ctx context.Context, c *conn) (connector.Conn, error) {
@@ -53,14 +53,14 @@ func openRequests(ctx context.Context, c *conn) (connector.Conn, error) {
 
 func (c requests) Send(ctx context.Context, records []connector.Record, _ connector.RecordID) ([]error, error) {
 	defer c.closeOnCancel(ctx)()
-	pipe := c.client.TxPipeline() // a worker gets all requests or none, so none overtakes another
+	pipe := c.client.TxPipeline() // one transaction: a worker gets all requests or none, so retries keep their order
 	heard := map[int]*redis.IntCmd{}
 	for i, r := range records {
 		f, _ := r.Forwarded(c.bridge.Cluster)
 		if f.ResponseTopic == "" {
 			continue
 		}
-		q := request{response{r.ID.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic} // nil becomes null in JSON
+		q := request{response{r.ID.String(), append([]byte{}, r.Payload...)}, r.Target, f.ResponseTopic} // a nil payload would be null in JSON
 		sent, _ := json.Marshal(q)
 		kept, _ := json.Marshal(openRequest{q, c.bridge.ID(), f.CorrelationData, r.QoS})
 		pipe.Set(ctx, requestPrefix+q.ID, kept, c.settings.RequestTTL.Or(5*time.Minute))
@@ -113,7 +113,7 @@ func (c requests) respond(ctx context.Context, inbox connector.Inbox, batch []*r
 	return c.client.Del(ctx, answered...).Err()
 }
 
-// firstResponses returns the keys of the requests that are answered, and the first payload for each ID.
+// firstResponses returns the Redis keys of the requests that the batch answers, and the first response payload for each request ID.
 func firstResponses(batch []*redis.Message) (keys []string, payloads map[string][]byte) {
 	payloads = map[string][]byte{}
 	for _, m := range batch {

@@ -1,5 +1,5 @@
-// Package redis is the connector to Redis: streams, channels, or requests for mqttd's workers. With the build tag foxmq_light it only
-// checks settings.
+// Package redis is the connector to Redis. Its modes use streams, Pub/Sub channels, or requests to workers written for the mqttd broker.
+// With the build tag foxmq_light it only checks settings.
 package redis
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// Settings are the keys of a bridge to Redis.
+// Settings are the keys of [bridge.redis] in bridges.toml.
 type Settings struct {
 	connector.Network
 	connector.Login
@@ -17,8 +17,8 @@ type Settings struct {
 	TLS        *bool              `toml:"tls"`
 	Database   int                `toml:"database"`
 	Mode       string             `toml:"mode"`
-	MaxLength  int64              `toml:"max-length"`  // of a stream, roughly; 0: no limit
-	Since      time.Time          `toml:"since"`       // where reading a stream begins the first time
+	MaxLength  int64              `toml:"max-length"`  // streams are trimmed to about this many entries; 0: no limit
+	Since      time.Time          `toml:"since"`       // the time from which to read a stream that has no stored offset
 	RequestTTL connector.Duration `toml:"request-ttl"` // how long a request waits for its response
 }
 

@@ -15,17 +15,17 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// The fields of the bridge's hash, whose key is the bridge's ID.
+// The bridge keeps its state in a Redis hash, whose key is the bridge's ID. These are the hash's fields.
 const (
-	ownerField    = "owner" // the token of the newest connection, which alone may write
+	ownerField    = "owner" // a random token of the newest connection; only that connection may write
 	positionField = "place"
-	// targetPositionField, followed by a stream's name, is the field with the last record written to that stream, and Bridge.RulesHash.
+	// targetPositionField plus a stream's name is a field that holds the ID of that stream's last record, and Bridge.RulesHash.
 	targetPositionField = "place:"
 )
 
 var errFenced = errors.New("another node has taken over the bridge, or Redis has lost its data")
 
-// streams adds entries and the bridge's position in one transaction, and reads entries by their IDs.
+// streams is the mode that uses Redis streams. It adds entries and the bridge's position in one transaction, and reads entries by ID.
 type streams struct {
 	*conn
 	token           string
@@ -48,7 +48,7 @@ func openStreams(ctx context.Context, base *conn) (connector.Conn, error) {
 	for field, value := range fields {
 		stream, own := strings.CutPrefix(field, targetPositionField)
 		if last, same := strings.CutSuffix(value, rules); own && same {
-			c.targetPositions[stream], _ = connector.ParseRecordID(last) // a zero ID skips nothing
+			c.targetPositions[stream], _ = connector.ParseRecordID(last) // an invalid value gives the zero ID, which skips no record
 		}
 	}
 	position, err := c.client.HGet(ctx, c.bridge.ID(), positionField).Result()
@@ -78,8 +78,8 @@ func (c *streams) Send(ctx context.Context, records []connector.Record, through 
 	return outcomes, err
 }
 
-// check makes sure that this is the newest connection, and refuses records whose target cannot be a stream. It has to
-// come first because Redis does not roll a transaction back.
+// check makes sure that this is the newest connection, and refuses records whose target key cannot be a stream. It must run before the
+// transaction, because Redis does not roll back a transaction in which a command fails.
 func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.Record, outcomes []error) error {
 	pipe := tx.Pipeline()
 	owner := pipe.HGet(ctx, c.bridge.ID(), ownerField)
@@ -89,7 +89,7 @@ func (c *streams) check(ctx context.Context, tx *redis.Tx, records []connector.R
 			probes[target] = pipe.XLen(ctx, target)
 		}
 	}
-	_, _ = pipe.Exec(ctx) // each command has its error
+	_, _ = pipe.Exec(ctx) // errors are read from each command below
 	if err := owner.Err(); err != nil && !errors.Is(err, redis.Nil) {
 		return err
 	}
@@ -140,7 +140,7 @@ func (c *streams) commit(ctx context.Context, tx *redis.Tx, records []connector.
 		return whyAborted(added, err)
 	}
 	for i := range records {
-		if outcomes[i] = added[i].Err(); outcomes[i] != nil { // the key has changed since the check, and the position has moved on
+		if outcomes[i] = added[i].Err(); outcomes[i] != nil { // the key changed after check; the stored position is past the record, so no retry
 			outcomes[i] = &connector.Refusal{Reason: outcomes[i].Error()}
 		}
 	}

@@ -23,7 +23,7 @@ func (p *Plan) checkLoops(before []*Plan) (err error) {
 	return err
 }
 
-// checkCircle returns an error if the bridge `back` would import a message that p has sent, and p would send it again.
+// checkCircle returns an error if the bridge `back` would import a message that p has sent, under a topic that p would send again.
 func (p *Plan) checkCircle(back *Plan) error {
 	again := slices.DeleteFunc(slices.Clone(back.In), func(in In) bool {
 		return !slices.ContainsFunc(p.Out, func(out Out) bool { return topicsOverlap(in.template.pattern(in.filter()), out.Filter) })
@@ -40,7 +40,7 @@ func (p *Plan) checkReturn(back *Plan) error {
 	for _, out := range p.Out {
 		for _, in := range back.In {
 			if overlap(out.template.pattern(out.Filter), in.filter()) {
-				return fmt.Errorf("%q would come back as %q of %s, and nothing marks it; give the two ways different prefixes with `to`",
+				return fmt.Errorf("%q would come back as %q of %s, and nothing marks it; give the in and out rules different prefixes with `to`",
 					out.Filter, in.From, back.Name)
 			}
 		}
@@ -48,7 +48,7 @@ func (p *Plan) checkReturn(back *Plan) error {
 	return nil
 }
 
-// topicsOverlap reports whether a topic may match both a template's pattern and a filter.
+// topicsOverlap reports whether some topic may match both image, which is a result of template.pattern, and an MQTT filter.
 func topicsOverlap(image, filter string) bool {
 	a, b := strings.Split(image, "/"), strings.Split(filter, "/")
 	for ; len(a) > 0 && len(b) > 0; a, b = a[1:], b[1:] {
@@ -66,8 +66,7 @@ func topicsOverlap(image, filter string) bool {
 	return len(rest) == 0 || rest[0] == "#"
 }
 
-// channelsOverlap reports whether a channel may match both a template's pattern and a Redis pattern. It compares only the text before their
-// first wildcards.
+// channelsOverlap reports whether a channel may match both image (from template.pattern) and a Redis pattern, judging by literal prefixes.
 func channelsOverlap(image, pattern string) bool {
 	a, openA := literal(image, "+#")
 	b, openB := literal(pattern, `*?[\`)

@@ -27,9 +27,9 @@ const (
 // Defaults and bounds.
 const (
 	defaultEventsTo = "foxmq-events"
-	maxFrom         = replica.MaxBridgeSource - 64 // leaves room for the partition or database in the name under which an offset is stored
+	maxFrom         = replica.MaxBridgeSource - 64 // longest `from`; its stored offset's name adds a partition or database number
 	defaultBatch    = 1000
-	kafkaBatch      = 10_000 // a transaction takes several round trips
+	kafkaBatch      = 10_000 // larger, because each Kafka transaction costs several round trips
 	maxBatch        = 20_000
 	defaultRetryMin = 100 * time.Millisecond
 	defaultRetryMax = 10 * time.Second
@@ -63,7 +63,7 @@ func Parse(file string, data []byte) ([]*Plan, error) {
 	return plans, nil
 }
 
-// Of returns the plan of a stored bridge, which a newer release or a faulty member may have written.
+// Of parses a bridge from the replicated state. That can fail, because a newer release or a faulty member may have written it.
 func Of(spec *replica.BridgeSpec) (*Plan, error) {
 	plans, err := Parse("the stored configuration", []byte(spec.Config))
 	if err != nil {
@@ -75,7 +75,7 @@ func Of(spec *replica.BridgeSpec) (*Plan, error) {
 	return plans[0], nil
 }
 
-// lineOf returns the line of the key with which an error begins, or else that of the nearest table around it.
+// lineOf returns the line number of the key that err's text begins with. If the file lacks the key, it returns that of the enclosing table.
 func lineOf(data []byte, bridge int, err error) int {
 	key, _, _ := strings.Cut(err.Error(), ":")
 	lines, path := tomlfile.Lines(data), fmt.Sprintf("bridge[%d].%s", bridge, key)
@@ -85,7 +85,7 @@ func lineOf(data []byte, bridge int, err error) int {
 	return lines[path]
 }
 
-// complete checks the table, also against the bridges before it, and sets all other fields.
+// complete validates p.Table, checks it for conflicts with the bridges earlier in the file, and sets p's other fields.
 func (p *Plan) complete(written map[string]any, before []*Plan) error {
 	if slices.ContainsFunc(before, func(other *Plan) bool { return other.Name == p.Name }) {
 		return errors.New("name: another bridge has it")
@@ -192,7 +192,7 @@ func (o *Out) checkFilter() error {
 	return nil
 }
 
-// checkTarget refuses a rule whose messages the remote system would all refuse.
+// checkTarget refuses a rule whose `to` yields only names that are invalid in the remote system.
 func (p *Plan) checkTarget(o *Out) error {
 	switch sample := o.template.sample(o.Filter); {
 	case p.Kafka != nil && (o.To == "" || kafka.CheckTopic(sample) != nil):

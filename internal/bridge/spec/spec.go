@@ -23,19 +23,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Plan is a bridge whose table has been checked and completed with defaults. It does not change, and may be shared.
+// Plan is a bridge's configuration, validated and completed with defaults. It does not change, and goroutines may share it.
 type Plan struct {
 	Table
 	Spec      replica.BridgeSpec // the bridge as the cluster stores it
-	Kind      string             // the name of its connector's table
+	Kind      string             // "kafka", "webhook", "mqtt" or "redis"
 	Connector connector.Settings
 	Traits    connector.Traits
 
 	mu      sync.Mutex
-	filters topic.Trie[int, struct{}] // indexes in Out; guarded by mu
+	filters topic.Trie[int, struct{}] // maps each filter to its rule's index in Out; guarded by mu
 }
 
-// Table is a [[bridge]]. docs/bridges.md explains the keys.
+// Table is one [[bridge]] table of bridges.toml. docs/bridges.md explains the keys.
 type Table struct {
 	Name      string   `toml:"name"`
 	Key       string   `toml:"key"`
@@ -63,23 +63,23 @@ const (
 	Refuse     = "refuse"
 )
 
-// Out is a rule for messages that leave.
+// Out is a rule for messages that the bridge sends to the remote system.
 type Out struct {
 	Filter string `toml:"filter"`
 	Mapping
 }
 
-// In is a rule for messages that arrive.
+// In is a rule for messages that the bridge receives from the remote system.
 type In struct {
 	From string `toml:"from"`
 	Mapping
 }
 
-// Mapping says what becomes of a message.
+// Mapping says how a rule changes a message's topic, QoS and retain flag.
 type Mapping struct {
 	To  string `toml:"to"`
-	QoS *int   `toml:"qos"` // nil: the message keeps its own
-	// MaxQoS caps the QoS and Retain can clear the retain flag, for remote systems that lack these and cannot say so on connecting.
+	QoS *int   `toml:"qos"` // replaces the QoS; if nil, the message keeps its QoS
+	// MaxQoS caps the QoS. It and Retain serve remote systems that lack high QoS or retained messages and do not announce that in CONNACK.
 	MaxQoS *int  `toml:"max-qos"`
 	Retain *bool `toml:"retain"` // false clears the flag
 

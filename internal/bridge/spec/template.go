@@ -13,19 +13,19 @@ import (
 // Fields are the values of a template's placeholders.
 type Fields struct{ Topic, Client, Name, Key string }
 
-// template is the value of `to`: text with placeholders in braces.
+// template is the parsed value of a rule's key `to`: text with placeholders in braces, such as "site/{topic}".
 type template []part
 
 // part is some text and the placeholder that follows it.
 type part struct {
 	text  string
-	field string // empty: there is none
-	skip  int    // levels of the topic before {#} or a numbered level
+	field string // the placeholder's name; empty if no placeholder follows
+	skip  int    // for {#} or a level number such as {2}: how many leading levels of the topic to skip
 }
 
 const levelField = "level"
 
-// parseTemplate parses a template for the topics of a filter. It may use the topic, its levels and the given fields.
+// parseTemplate parses the template of a rule with this filter. It allows {topic}, {#}, level numbers and the placeholders in fields.
 func parseTemplate(text, filter string, fields []string) (t template, err error) {
 	for text != "" {
 		var p part
@@ -36,7 +36,7 @@ func parseTemplate(text, filter string, fields []string) (t template, err error)
 		switch {
 		case opened != closed || strings.Contains(p.text, "}"):
 			return nil, errors.New("the braces do not match")
-		case opened && strings.HasSuffix(p.text, "$"): // as EMQX writes them
+		case opened && strings.HasSuffix(p.text, "$"): // the syntax of the EMQX broker, such as ${topic}
 			return nil, errors.New("write placeholders without $, such as {topic}")
 		case !opened, p.field == "topic", slices.Contains(fields, p.field):
 		case p.field == "#" && !strings.HasSuffix(filter, "#"):
@@ -53,10 +53,10 @@ func parseTemplate(text, filter string, fields []string) (t template, err error)
 	return t, nil
 }
 
-// oneLevel keeps a client ID within one level of a topic.
+// oneLevel escapes a client ID so that it forms a single topic level without wildcards.
 var oneLevel = strings.NewReplacer("%", "%25", "/", "%2F", "+", "%2B", "#", "%23")
 
-// Map returns the name under which a message is passed on.
+// Map fills in the rule's template, and returns the topic, stream or channel under which the message is passed on.
 func (m *Mapping) Map(f Fields) (name string) {
 	for _, p := range m.template {
 		name += p.text
@@ -80,7 +80,7 @@ func (m *Mapping) Map(f Fields) (name string) {
 	return name
 }
 
-// below returns a topic without its first levels, and whether it has more than those.
+// below returns a topic without the given number of leading levels, and whether any level remains.
 func below(name string, levels int) (rest string, found bool) {
 	for found = true; levels > 0 && found; levels-- {
 		_, name, found = strings.Cut(name, "/")
@@ -88,7 +88,7 @@ func below(name string, levels int) (rest string, found bool) {
 	return name, found
 }
 
-// sample returns an example of the names that the template makes of a filter's topics, with x for every variable part.
+// sample returns an example of the template's result for a topic that matches filter, with "x" for every variable part.
 func (t template) sample(filter string) (name string) {
 	for _, p := range t {
 		if name += p.text; p.field == "topic" {
@@ -100,7 +100,7 @@ func (t template) sample(filter string) (name string) {
 	return name
 }
 
-// pattern returns a filter that matches all names that the template makes of a filter's topics. Its wildcards may share a level with text.
+// pattern returns a filter that matches every result of the template for topics matching filter. Its wildcards may share a level with text.
 func (t template) pattern(filter string) (pattern string) {
 	for _, p := range t {
 		switch pattern += p.text; p.field {

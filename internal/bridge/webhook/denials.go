@@ -12,16 +12,16 @@ const (
 	maxDenials    = 32              // denials in one Send without a success, after which the bridge pauses
 	deniedPause   = 2 * time.Second // the length of that pause
 	rememberFor   = time.Minute     // how long a denial of a record or a key is remembered
-	maxRemembered = 1 << 16         // records and keys that are remembered
+	maxRemembered = 1 << 16         // the most records and keys to remember; above that, all are forgotten
 )
 
-// denials decides whether a 403, 404 or 405 is about one record or about all. A record is refused if it is denied both before and after the
-// server accepts another, or if the server accepts the next record of its key. It is safe for concurrent use.
+// denials decides whether a denial (HTTP 403, 404 or 405) concerns one record or all. A record becomes a dead letter if it is denied both
+// before and after the server accepts another, or if the server accepts the next record with its key. It is safe for concurrent use.
 type denials struct {
 	mu           sync.Mutex
 	lastAccepted time.Time // when the last accepted request began
 	records      map[connector.RecordID]denial
-	barred       map[string]time.Time // keys of which the server denies every record, and when that was found
+	barred       map[string]time.Time // keys whose records the server always denies, with the time of that finding
 	count        int                  // denials in this Send; -1 once a request is accepted
 }
 
@@ -63,11 +63,11 @@ func (d *denials) accepted(began time.Time, records []connector.Record) {
 	}
 }
 
-// classify returns the outcome of the denied records[key[0]], and whether to try the next record of its key. The argument `before` counts
-// the key's denied records that precede it. The argument lastAccepted is d.lastAccepted as it was before this record's request.
+// classify returns the outcome of the denied record records[key[0]], and whether to try the next record with its key, whose indexes follow
+// in key. `before` counts the key's denied records before it. lastAccepted is d.lastAccepted from before this record's request.
 //
-// If the server is repaired between the requests for a denied record and for the next one, the first becomes a dead letter needlessly. To
-// make that rare, the records behind a denied one are tried only once a minute.
+// If the server is repaired between the request for a denied record and the request for the next record, the denied one needlessly becomes
+// a dead letter. To make that rare, the records after a denied one are tried only once a minute.
 func (d *denials) classify(records []connector.Record, key []int, before int, lastAccepted time.Time, cause error) (outcome error, tryNext bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

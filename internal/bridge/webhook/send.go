@@ -58,7 +58,7 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 	return outcomes, c.sendEach(ctx, records, outcomes, c.settings.maxRequests())
 }
 
-// sendEach posts the records of a key one after the other, and several keys at a time.
+// sendEach posts one record per request. Records with the same key go one after the other, and up to atATime keys run concurrently.
 func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcomes []error, atATime int) error {
 	began := time.Now()
 	requests, failed := errgroup.WithContext(ctx) // requests use ctx, so one failure does not cancel those in flight
@@ -79,7 +79,7 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 						continue
 					}
 				}
-				for ; outcomes[i] == nil && len(denied) > 0; denied = denied[1:] { // retrying them now would break the order
+				for ; outcomes[i] == nil && len(denied) > 0; denied = denied[1:] { // a later record was accepted, so a retry would break the order
 					outcomes[denied[0]] = &connector.Refusal{Reason: outcomes[denied[0]].Error()}
 				}
 				if !connector.Finished(outcomes[i]) {
@@ -92,8 +92,8 @@ func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcome
 	return requests.Wait()
 }
 
-// sendBatch posts the records as one array. If that is refused, it posts the halves until it has found the offending record. If it is
-// denied (see denials), it posts the records one by one.
+// sendBatch posts the records as one array. If the server refuses it, sendBatch splits it in halves until it finds the record at fault.
+// After a 403, 404 or 405 (see the type denials), it posts the records one by one.
 func (c *conn) sendBatch(ctx context.Context, records []connector.Record, outcomes []error) error {
 	if len(records) <= 1 {
 		return c.sendEach(ctx, records, outcomes, 1)
@@ -147,7 +147,7 @@ func (c *conn) post(ctx context.Context, records []connector.Record) (outcome, e
 	response, err := c.client.Do(request)
 	if err != nil {
 		if failed, ok := errors.AsType[*url.Error](err); ok {
-			err = failed.Err // the address may have a token in it
+			err = failed.Err // drop the URL from the error, since it may contain a token
 		}
 		if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" || errors.Is(err, connector.ErrLease) {
 			return err, err
@@ -169,7 +169,7 @@ var (
 )
 
 func (c *conn) outcome(response *http.Response) error {
-	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // the status alone decides
+	answer, _ := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes)) // a read error does not matter: only the status decides the outcome
 	status := response.StatusCode
 	if status/100 == 2 {
 		return nil
@@ -211,12 +211,12 @@ func retryAfter(h http.Header) time.Duration {
 	return min(max(until.Sub(now), 0), maxRetryAfter)
 }
 
-// secrets returns the credentials in a request. A server's answer may quote them, and it goes to the log, the status and dead letters.
+// secrets returns the credentials in a request, to hide them in the server's answer, which goes to the log, the status and dead letters.
 func (c *conn) secrets() (list []string) {
 	for name := range c.settings.SecretHeaders {
-		list = append(list, strings.Fields(c.header.Get(name))...) // also without a scheme such as Bearer
+		list = append(list, strings.Fields(c.header.Get(name))...) // split, so that a token is also found without its "Bearer"
 	}
-	u, _ := url.Parse(c.settings.URL) // the settings are checked
+	u, _ := url.Parse(c.settings.URL) // Settings.Check has validated the URL
 	for _, values := range u.Query() {
 		list = append(list, values...)
 	}

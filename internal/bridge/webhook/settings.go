@@ -17,15 +17,15 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 )
 
-// Settings are the keys of a webhook.
+// Settings are the keys of [bridge.webhook] in bridges.toml.
 type Settings struct {
 	connector.Network
 	URL           string                       `toml:"url"`
-	Secret        *connector.Secret            `toml:"secret"` // signs the requests
+	Secret        *connector.Secret            `toml:"secret"` // the HMAC key that signs the requests
 	Headers       map[string]string            `toml:"headers"`
 	SecretHeaders map[string]*connector.Secret `toml:"secret-headers"`
-	Batch         bool                         `toml:"batch"`        // a request has an array of objects
-	MaxRequests   int                          `toml:"max-requests"` // concurrent requests, each for another key
+	Batch         bool                         `toml:"batch"`        // post many records per request, as a JSON array
+	MaxRequests   int                          `toml:"max-requests"` // the most concurrent requests; each is for a different Record.Key
 }
 
 // credentials are headers whose values must not be in the settings, which all nodes store.

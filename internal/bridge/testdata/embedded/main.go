@@ -1,4 +1,4 @@
-// A small program that embeds a node. It checks the configuration directory that its argument names, and with a second argument runs it.
+// This program embeds a node. It checks the configuration directory given as its first argument. With a second argument it runs the node.
 package main
 
 import (
