@@ -1,9 +1,9 @@
 // Package admin serves the HTTP API for operators (docs/api.md). The web pages use the same API.
 //
 // Every request first passes guard.go, which identifies the caller and refuses requests made by other web sites. The request's route
-// (route.go) says who may use it. Then request.go reads its parameters, and caller.go logs who has changed what. Each of the other files
-// has the routes of one subject, and Server.mount lists them all. The OpenAPI document is generated from the same routes (openapi.go).
-// Package backend connects the routes to the node.
+// (route.go) names the role that the caller needs. Then request.go reads the parameters, and caller.go logs each change with its caller.
+// Each of the other files has the routes of one subject, and Server.mount lists them all. The OpenAPI document is generated from the same
+// routes (openapi.go). Package backend connects the routes to the node.
 //
 // # Concurrency
 //
@@ -68,12 +68,12 @@ type Config struct {
 	// Open means that the operator has set no token. Addr must then be loopback, and the routes that FoxMQ's first release already had need
 	// no token.
 	Open      bool
-	TokenFile string // the file with the token that the node has generated, or ""
+	TokenFile string // the file that contains the admin token that the node has generated, or ""
 	// Pages returns the handler for all paths outside the API. That handler checks logins itself.
 	Pages func(*Server) http.Handler
 
 	Node      Node                                    // for /readyz
-	Note      func() string                           // second line of /readyz, or ""
+	Note      func() string                           // returns the second line of the answer to /readyz, or ""
 	Status    func() any                              // value of /status, encoded as JSON
 	Metrics   prometheus.Collector                    // for /metrics, which adds the metrics of the process
 	Bans      Bans                                    // for /v1/bans
@@ -87,7 +87,7 @@ type Config struct {
 	Offloader *drain.Offloader                        // for /v1/drain
 	Files     func() users.Files                      // for /v1/permissions
 	Clients   Clients                                 // for disconnecting clients
-	History   History                                 // the stream that the node keeps
+	History   History                                 // for /v1/stream
 	Dial      func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
 	Users     Users                                   // for /v1/users
 	May       May                                     // for /v1/may
@@ -99,7 +99,7 @@ type Config struct {
 	Logger    *zap.Logger                             // nil: nothing is logged
 }
 
-// Backup writes a backup of the cluster. An error before anything is written is reported to the client.
+// Backup writes a backup of the cluster. If it fails before it has written anything, the HTTP client receives the error.
 type Backup func(ctx context.Context, with BackupParts, to io.Writer) error
 
 // Server is an HTTP server for operators. Listen opens it, Run serves it.
@@ -236,11 +236,11 @@ func (s *Server) mount() {
 	}
 }
 
-// FallbackFile is a file in the data directory. It has the admin address of a node that found [DefaultAddr] in use.
+// FallbackFile is a file in the data directory. If [DefaultAddr] was in use, the node writes there the address that it listens on instead.
 const FallbackFile = "admin-fallback"
 
-// LocalAddr returns the admin address for commands that were given none. If every data directory has a FallbackFile, it returns the address
-// in the first of these files. Otherwise it returns [DefaultAddr].
+// LocalAddr returns the admin address for a foxmq command that was not given an address. If every data directory has a FallbackFile, it
+// returns the address in the first of these files. Otherwise it returns [DefaultAddr].
 func LocalAddr(dataDirs []string) string {
 	addr := DefaultAddr
 	for i, dir := range dataDirs {

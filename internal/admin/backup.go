@@ -10,7 +10,7 @@ import (
 )
 
 // A client must read a backup at an average of at least slowestBackup bytes a second, and may fall behind that pace by at most backupSlack.
-// The limit exists because the node must keep the data on disk until the backup is read.
+// The limit exists because the node cannot delete the backup's data from its disk until the client has read it.
 const (
 	slowestBackup = 1 << 20
 	backupSlack   = 30 * time.Second
@@ -18,11 +18,10 @@ const (
 
 const backupMedia = "application/octet-stream"
 
-// BackupParts says what a backup includes beside the state. If neither is set, the backup has the format that all releases can
-// restore.
+// BackupParts says what a backup includes besides the replicated state. If neither field is set, every release can restore the backup.
 type BackupParts struct {
-	Backlog bool `query:"backlog" jsonschema:"include what bridges have not sent yet, as foxmq backup does"`
-	History bool `query:"history" jsonschema:"include the whole history, and so the backlog"`
+	Backlog bool `query:"backlog" jsonschema:"include the messages that bridges have not sent yet, as foxmq backup does"`
+	History bool `query:"history" jsonschema:"include the whole history, which contains the backlog too"`
 }
 
 // ErrNoHistory means that a backup was asked to include a history that the node does not keep.
@@ -56,7 +55,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request, with *BackupPart
 type stream struct {
 	to      http.ResponseWriter
 	control *http.ResponseController
-	begun   time.Time // zero: nothing written yet
+	begun   time.Time // the time of the first write; zero before it
 	written int64
 }
 

@@ -31,10 +31,10 @@ type Bans interface {
 // Ban is a ban in the JSON API.
 type Ban struct {
 	Kind   string    `json:"kind" jsonschema:"client, user or address"`
-	Value  string    `json:"value" jsonschema:"the client id, user name or prefix"`
-	Until  time.Time `json:"until,omitzero" jsonschema:"absent: until it is lifted"`
+	Value  string    `json:"value" jsonschema:"the client id, user name or IP address prefix"`
+	Until  time.Time `json:"until,omitzero" jsonschema:"when the ban ends; absent if it lasts until it is lifted"`
 	Reason string    `json:"reason,omitzero" jsonschema:"the operator's note"`
-	Node   int       `json:"node" jsonschema:"the node that made the ban"`
+	Node   int       `json:"node" jsonschema:"the node through which the ban was made"`
 }
 
 // BanList is the answer to GET /v1/bans.
@@ -45,18 +45,18 @@ type BanList struct {
 // BanRequest is the body of POST /v1/bans.
 type BanRequest struct {
 	Kind    string `json:"kind" jsonschema:"client, user or address"`
-	Value   string `json:"value" jsonschema:"the client id, the user name, or an address or prefix"`
-	Seconds uint32 `json:"seconds,omitzero" jsonschema:"how long it lasts; 0: until it is lifted"`
-	Reason  string `json:"reason,omitzero" jsonschema:"a note for the list"`
+	Value   string `json:"value" jsonschema:"the client id, the user name, or an IP address or prefix"`
+	Seconds uint32 `json:"seconds,omitzero" jsonschema:"how long the ban lasts; 0: until it is lifted"`
+	Reason  string `json:"reason,omitzero" jsonschema:"a note that is shown in the list of bans"`
 }
 
 type banPath struct {
 	Kind  string `path:"kind" jsonschema:"client, user or address"`
-	Value string `path:"value" jsonschema:"what is banned"`
+	Value string `path:"value" jsonschema:"the banned client id, user name, or IP address or prefix"`
 }
 
 func (s *Server) banRoutes() []route {
-	list := raw("GET /v1/bans", tokens.Viewer, "The bans in force; the header Foxmq-Index has their index", jsonMedia, s.listBans)
+	list := raw("GET /v1/bans", tokens.Viewer, "List the bans; the header Foxmq-Index has this node's stream index", jsonMedia, s.listBans)
 	list.out = reflect.TypeFor[BanList]()
 	return routesIf(s.cfg.Bans != nil, firstRelease(
 		list,
@@ -65,7 +65,7 @@ func (s *Server) banRoutes() []route {
 	)...)
 }
 
-// listBans sends the stream's index in a header, so that scripts can compare the body between nodes and over time.
+// listBans sends the node's stream index in a header and not in the body, so that scripts can compare bodies between nodes and over time.
 func (s *Server) listBans(w http.ResponseWriter, _ *http.Request, _ *none) error {
 	w.Header().Set("Foxmq-Index", strconv.FormatUint(s.cfg.Node.Index(), 10))
 	return writeJSON(w, http.StatusOK, BanList{s.cfg.Bans.List()})

@@ -15,7 +15,7 @@ import (
 // BridgeConfig is the configuration of all bridges.
 type BridgeConfig struct {
 	TOML   string `json:"toml" jsonschema:"the text of bridges.toml"`
-	Remove bool   `json:"remove,omitzero" jsonschema:"allows removing the bridges that the text lacks"`
+	Remove bool   `json:"remove,omitzero" jsonschema:"allow removing the bridges that are missing from the text"`
 }
 
 type bridgeConfigBody struct {
@@ -28,19 +28,19 @@ type bridgeName struct {
 
 type bridgeSkip struct {
 	bridgeName
-	To  uint64 `query:"to" from:"1" jsonschema:"skip everything before this index"`
-	All bool   `query:"all" jsonschema:"skip everything that waits"`
+	To  uint64 `query:"to" from:"1" jsonschema:"skip all messages before this stream index"`
+	All bool   `query:"all" jsonschema:"skip all messages that wait for the bridge"`
 }
 
 func (s *Server) bridgeRoutes() []route {
 	const role = tokens.Administrator
 	return routesIf(s.cfg.Bridges != nil, append([]route{
-		operation("GET /v1/bridges", tokens.Viewer, "List the bridges with their owners and lags", s.listBridges),
+		operation("GET /v1/bridges", tokens.Viewer, "List the bridges with the node that runs each, and how far it is behind", s.listBridges),
 		operation("GET /v1/bridges/config", role, "Show the configuration of the bridges", s.bridgeConfig),
-		operation("PUT /v1/bridges/config", role, "Give all nodes a configuration of bridges", ordered(s.applyBridges)),
+		operation("PUT /v1/bridges/config", role, "Set the configuration of the bridges on all nodes", ordered(s.applyBridges)),
 		operation("PUT /v1/bridges/{name}/pause", role, "Pause a bridge", s.steerBridge(replica.Pause)),
 		operation("PUT /v1/bridges/{name}/resume", role, "Resume a bridge", s.steerBridge(replica.Resume)),
-		operation("POST /v1/bridges/{name}/skip", role, "Skip the oldest message that waits for a bridge, or more", ordered(s.skipBridge)),
+		operation("POST /v1/bridges/{name}/skip", role, "Skip a bridge's waiting messages, by default only the oldest", ordered(s.skipBridge)),
 	}, s.refusedRoutes()...)...)
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 )
 
-// Caller is the holder of a request's token. It is zero for a request without a known token.
+// Caller is the name and role that belong to a request's token. It is zero for a request without a known token.
 type Caller = tokens.Caller
 
 // Identify returns the holder of a token, and whether the token is known.

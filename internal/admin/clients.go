@@ -23,15 +23,15 @@ type Clients interface {
 
 type disconnection struct {
 	ID      string `path:"clientid"`
-	Session bool   `query:"session" jsonschema:"end its session too, connected or not, with subscriptions and queue"`
+	Session bool   `query:"session" jsonschema:"also end the client's session, with its subscriptions and queued messages, even if it is not connected"`
 }
 
 func (s *Server) clientRoutes() []route {
 	return routesIf(s.cfg.Cluster != nil,
-		operation("GET /v1/clients", tokens.Viewer, "The clients of all nodes, and the sessions that wait for one", s.cfg.Cluster.Clients),
+		operation("GET /v1/clients", tokens.Viewer, "List the clients of all nodes, and the sessions of disconnected clients", s.cfg.Cluster.Clients),
 		operation("GET /v1/clients/{clientid...}", tokens.Viewer, "A client with its subscriptions, queue and messages in flight", s.showClient),
 		operation("DELETE /v1/clients/{clientid...}", tokens.Administrator, "Disconnect a client", ordered(s.disconnect)),
-		operation("GET /v1/subscriptions", tokens.Viewer, "The subscriptions of all clients, by filter", s.cfg.Cluster.Subscriptions),
+		operation("GET /v1/subscriptions", tokens.Viewer, "List the subscriptions of all clients, sorted by topic filter", s.cfg.Cluster.Subscriptions),
 	)
 }
 

@@ -11,37 +11,37 @@ import (
 // MemberList is the answer to GET /v1/members.
 type MemberList struct {
 	Members []Member `json:"members"`
-	Faulty  int      `json:"f" jsonschema:"how many may fail"`
-	Quorum  int      `json:"q" jsonschema:"how many it takes to order"`
-	Index   uint64   `json:"index" jsonschema:"of the last transaction that this node has applied"`
+	Faulty  int      `json:"f" jsonschema:"how many members may fail"`
+	Quorum  int      `json:"q" jsonschema:"how many members are needed to order messages"`
+	Index   uint64   `json:"index" jsonschema:"the stream index of the last transaction that this node has applied"`
 
-	List membership.Status `json:"list" jsonschema:"its number, and the changes that are under way"`
+	List membership.Status `json:"list" jsonschema:"the number of the current list of members, and the changes that are under way"`
 }
 
 // Member is a member of the cluster as this node sees it.
 type Member struct {
-	Node       int     `json:"node" jsonschema:"its number"`
+	Node       int     `json:"node" jsonschema:"the member's number"`
 	Key        string  `json:"key" jsonschema:"the fingerprint of its public key"`
-	Address    string  `json:"address" jsonschema:"where the other members reach it"`
-	Self       bool    `json:"self" jsonschema:"it is the node that answers"`
+	Address    string  `json:"address" jsonschema:"the address at which the other members reach it"`
+	Self       bool    `json:"self" jsonschema:"this member is the node that answers the request"`
 	Connected  bool    `json:"connected"`
-	Seconds    int64   `json:"seconds" jsonschema:"for how long it has been connected, or not"`
+	Seconds    int64   `json:"seconds" jsonschema:"how long it has been connected, or disconnected"`
 	RTT        float64 `json:"rtt_ms" jsonschema:"the round-trip time; 0: unknown"`
-	Lag        uint64  `json:"lag" jsonschema:"events of this node that it has not built on yet"`
-	Speaks     uint64  `json:"speaks" jsonschema:"the highest machine level of its program; 0: unknown"`
+	Lag        uint64  `json:"lag" jsonschema:"how many of this node's events the member has not yet referred to in its own"`
+	Speaks     uint64  `json:"speaks" jsonschema:"the highest machine level that its program supports; 0: unknown"`
 	ClockAhead float64 `json:"clock_ahead_ms" jsonschema:"how far its clock is ahead of this node's"`
-	Forks      uint64  `json:"forks" jsonschema:"branches in its chain of events: a correct member has none"`
+	Forks      uint64  `json:"forks" jsonschema:"how often it has signed two events with the same sequence number; a correct member never does"`
 
-	Unresponsive bool `json:"unresponsive" jsonschema:"it is connected, but does not take part, such as with a full disk"`
+	Unresponsive bool `json:"unresponsive" jsonschema:"it is connected, but takes no part in consensus, for example because its disk is full"`
 }
 
 func (s *Server) nodeRoutes() []route {
 	return routesIf(s.cfg.Cluster != nil,
 		operation("GET /v1/members", tokens.Viewer, "The members, as this node sees them",
 			func(context.Context, *none) (MemberList, error) { return s.cfg.Members(), nil }),
-		operation("GET /v1/nodes", tokens.Viewer, "What each node says of itself, with its rates of the last 10 s", s.cfg.Cluster.Nodes),
+		operation("GET /v1/nodes", tokens.Viewer, "Each node's summary of its state, with its rates over the last 10 s", s.cfg.Cluster.Nodes),
 		operation("GET /v1/history", tokens.Viewer, "The cluster's rates and latencies of the last five minutes", s.cfg.Cluster.History),
-		operation("GET /v1/problems", tokens.Viewer, "What is wrong on any node, with cause and remedy", s.cfg.Cluster.Problems),
+		operation("GET /v1/problems", tokens.Viewer, "List the problems of all nodes, with cause and remedy", s.cfg.Cluster.Problems),
 	)
 }
 
@@ -61,16 +61,16 @@ var (
 
 // Book is the answer to GET /v1/members/book.
 type Book struct {
-	Text     string `json:"address_book" jsonschema:"address-book.toml with the present members"`
-	Founding string `json:"founding_book" jsonschema:"what the table [cluster] of a later book has as founding-book"`
-	Alone    bool   `json:"alone" jsonschema:"the node has no address book, and the address in this one means nothing"`
-	Level    uint64 `json:"level" jsonschema:"of the machine; members can change from 6 on"`
+	Text     string `json:"address_book" jsonschema:"address-book.toml with the current members"`
+	Founding string `json:"founding_book" jsonschema:"the value of founding-book in the table [cluster] of any later address book"`
+	Alone    bool   `json:"alone" jsonschema:"the node was started without an address book, so the address in address_book is only a placeholder"`
+	Level    uint64 `json:"level" jsonschema:"the machine level; members can be changed at level 6 or higher"`
 }
 
 // Approval is the body of PUT /v1/members/approval.
 type Approval struct {
-	Text    string `json:"address_book" jsonschema:"address-book.toml with the next list, as foxmq members writes it"`
-	Seconds uint32 `json:"seconds" jsonschema:"how long the approval holds, a week at most"`
+	Text    string `json:"address_book" jsonschema:"address-book.toml with the next list of members, as foxmq members writes it"`
+	Seconds uint32 `json:"seconds" jsonschema:"how long the approval is valid, a week at most"`
 }
 
 // LongestApproval is the longest time for which an approval can be valid.
@@ -78,9 +78,9 @@ const LongestApproval = 7 * 24 * time.Hour
 
 func (s *Server) memberRoutes() []route {
 	return routesIf(s.cfg.Changes != nil,
-		operation("GET /v1/members/book", tokens.Viewer, "The address book of the present members",
+		operation("GET /v1/members/book", tokens.Viewer, "The address book of the current members",
 			func(context.Context, *none) (Book, error) { return s.cfg.Changes.Book() }),
-		operation("PUT /v1/members/approval", tokens.Administrator, "Approve the next list of members, for this member", ordered(s.approve)),
+		operation("PUT /v1/members/approval", tokens.Administrator, "Record this member's approval of the next list of members", ordered(s.approve)),
 		operation("DELETE /v1/members/approval", tokens.Administrator, "Withdraw this member's approval",
 			ordered(func(ctx context.Context, _ *none) (none, error) { return none{}, s.cfg.Changes.Withdraw(ctx) })),
 	)
@@ -109,14 +109,14 @@ type Level interface {
 
 // LevelRequest is the body of POST /v1/level.
 type LevelRequest struct {
-	Without []int `json:"without" jsonschema:"members by number; none revokes an earlier agreement"`
+	Without []int `json:"without" jsonschema:"the numbers of the members to leave out; an empty list revokes an earlier agreement"`
 }
 
 func (s *Server) levelRoutes() []route {
 	return routesIf(s.cfg.Level != nil,
-		operation("GET /v1/level", tokens.Viewer, "The machine level, and what its next rise waits for",
+		operation("GET /v1/level", tokens.Viewer, "The machine level, and what the upgrade to the next level waits for",
 			func(context.Context, *none) (any, error) { return s.cfg.Level.Status(), nil }),
-		operation("POST /v1/level", tokens.Administrator, "Agree that the level rises without some members", s.leaveOut),
+		operation("POST /v1/level", tokens.Administrator, "Agree to raise the machine level without waiting for some members", s.leaveOut),
 	)
 }
 
@@ -130,11 +130,11 @@ func (s *Server) leaveOut(ctx context.Context, in *struct{ Body LevelRequest }) 
 
 // Founded is the answer to POST /v1/found.
 type Founded struct {
-	Without []int `json:"without" jsonschema:"members that the cluster is founded without"`
+	Without []int `json:"without" jsonschema:"the members that the new cluster starts without"`
 }
 
 func (s *Server) foundRoutes() []route {
-	return routesIf(s.cfg.Found != nil, operation("POST /v1/found", tokens.Administrator, "Found the cluster without the missing members", s.found))
+	return routesIf(s.cfg.Found != nil, operation("POST /v1/found", tokens.Administrator, "Start a new cluster without its missing members", s.found))
 }
 
 func (s *Server) found(context.Context, *none) (Founded, error) {

@@ -16,7 +16,7 @@ import (
 // ErrPublic means that other machines could reach the address, and no token is set.
 var ErrPublic = errors.New("address is not loopback and no token is set")
 
-// Stats has the counters since the start.
+// Stats holds the server's counters since it was started.
 type Stats struct {
 	Denied uint64 // requests that were refused for their token or their Host header
 }
@@ -86,7 +86,7 @@ func (s *Server) demandToken(w http.ResponseWriter, r *http.Request) error {
 
 var sameOrigin = http.NewCrossOriginProtection()
 
-// fromOtherSite reports whether a browser sends the request for another site's page. Following a link does not count.
+// fromOtherSite reports whether a browser sends the request on behalf of a page of another site. Following a link does not count.
 func fromOtherSite(r *http.Request) bool {
 	if r.Header.Get("Sec-Fetch-Dest") != "document" {
 		r = &http.Request{Method: http.MethodPost, Host: r.Host, URL: r.URL, Header: r.Header} // as a POST, since Check allows any GET

@@ -26,7 +26,7 @@ func (s *Server) healthRoutes() []route {
 	return firstRelease(slices.Concat(
 		[]route{
 			raw("GET /healthz", everybody, "Answers ok as long as the process runs", textMedia, live),
-			raw("GET /readyz", everybody, "Answers ready, or 503 and the reason why clients are not served in full", textMedia, s.ready),
+			raw("GET /readyz", everybody, "Answers ready, or 503 with the reason why the node cannot fully serve clients", textMedia, s.ready),
 		},
 		routesIf(s.cfg.Status != nil, operation("GET /status", tokens.Viewer, "Everything that this node reports about itself",
 			func(context.Context, *none) (any, error) { return s.cfg.Status(), nil })),
@@ -55,8 +55,7 @@ func writeLine(w http.ResponseWriter, status int, text string) error {
 	return nil
 }
 
-// maxScrapes is how many scrapes are answered at a time. Prometheus needs one; more are refused with 503, to protect
-// the node.
+// maxScrapes is how many requests for /metrics are answered at a time. Prometheus needs one; to protect the node, further ones get 503.
 const maxScrapes = 3
 
 // metrics serves the metrics of c, the Go runtime and the process. It has its own registry, to leave out metrics that libraries

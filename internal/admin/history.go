@@ -11,7 +11,7 @@ import (
 // ErrNoMessage is returned by History.Erase for a position without a message.
 var ErrNoMessage = refusal(http.StatusNotFound, "NOT_FOUND", "there is no message at that place")
 
-// History is the stream that a node keeps. Its methods must be safe for concurrent use.
+// History gives access to the part of the ordered stream that a node keeps on disk. Its methods must be safe for concurrent use.
 type History interface {
 	Kept() Kept
 	// Erase erases a message's payload on all nodes. It returns once the cluster has ordered the erasure.
@@ -22,11 +22,11 @@ type History interface {
 type Kept struct {
 	Keep   string          `json:"keep" jsonschema:"the node's setting keep-stream"`
 	Bytes  int64           `json:"bytes"`
-	Ranges []history.Range `json:"ranges" jsonschema:"the indexes that the node has, ascending"`
+	Ranges []history.Range `json:"ranges" jsonschema:"the ranges of stream indexes that the node has, in ascending order"`
 }
 
 type erasure struct {
-	Place string `path:"place" jsonschema:"an index, or an index, a dot and a number"`
+	Place string `path:"place" jsonschema:"the message's position: a stream index such as 1234, or an index and the message's number within it, such as 1234.1"`
 }
 
 func (s *Server) historyRoutes() []route {

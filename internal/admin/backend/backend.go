@@ -33,8 +33,8 @@ type Parts struct {
 	Sources         *sources.Sources
 	Log             *zap.Logger
 
-	AllowAnonymous func() bool // clients may connect without a user name
-	IgnoresNames   func() bool // there are no users, so every client counts as anonymous
+	AllowAnonymous func() bool // reports whether clients may connect without a user name
+	IgnoresNames   func() bool // reports that no users are configured, so that every client counts as anonymous
 	CertifiesUsers bool        // clients may log in with a certificate instead of a password
 }
 
@@ -46,7 +46,7 @@ func (p *Parts) Configure(cfg *admin.Config) {
 	cfg.History, cfg.Backup = keptStream{p}, p.backup
 }
 
-// order submits a command, and returns its outcome once this node has applied it.
+// order submits a command to the cluster's consensus, and returns its outcome once this node has applied it.
 func (p *Parts) order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
 	outcomes, err := p.Broker.Order(ctx, fair.Key{}, cmd)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// may reports whether a client may publish or subscribe. It asks the source of users (such as users.toml or a database) that would decide
-// about the client's login.
+// may reports whether a client may publish or subscribe. It asks the source of users (such as users.toml or a database) that would check
+// the client's login.
 func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer, err error) {
 	q := users.Question{User: asked.User, Client: asked.Client, Subscribe: asked.Subscribe, Topic: asked.Topic, QoS: asked.QoS, Retain: asked.Retain}
 	q.Plain = p.Node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
@@ -43,8 +43,8 @@ func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer,
 	return a, nil
 }
 
-// lookUpQueue completes a question about joining a queue: it adds the queue's filter, and whether the queue is new. It returns a reason if
-// no client can join the queue with that filter.
+// lookUpQueue completes a question about subscribing to a queue: it fills in the queue's filter, and whether the subscription would create
+// the queue. It returns a reason if no client can subscribe to the queue with that filter.
 func (p *Parts) lookUpQueue(q *users.Question) (refusal string, err error) {
 	name, filter, _ := topic.ParseQueue(q.Topic)
 	var queue replica.QueueView

@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
-// MemberList returns the present members at their present addresses.
+// MemberList returns the cluster's current members with their current addresses.
 func (p *Parts) MemberList() *membership.List {
 	l := p.Node.Node().List()
 	return &membership.List{Number: l.Number, Members: p.ID.Locate(l.Members)}

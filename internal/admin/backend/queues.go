@@ -17,7 +17,7 @@ type workQueues struct{ *Parts }
 // List implements admin.Queues.
 func (q workQueues) List() ([]replica.QueueView, error) { return q.Queues() }
 
-// Queues returns the work queues by name.
+// Queues returns the work queues, sorted by name.
 func (p *Parts) Queues() (list []replica.QueueView, err error) {
 	err = p.Node.Do(func(m *replica.Machine) { list = m.ViewWorkQueues() })
 	return list, err
@@ -41,7 +41,7 @@ func (q workQueues) Order(ctx context.Context, cmd replica.Command) (replica.Out
 // SystemTime implements admin.Queues.
 func (q workQueues) SystemTime(at int64) time.Time { return q.Node.SystemTime(at) }
 
-// quotas gives the admin API access to the accounts and quotas.
+// quotas gives the admin API access to the users' resource usage and quotas.
 type quotas struct{ *Parts }
 
 // View implements admin.Quotas.

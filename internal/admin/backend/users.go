@@ -91,7 +91,7 @@ func applyRequest(u *replicated.User, request *admin.User) (secret string, err e
 	}
 	u.Superuser = request.Superuser
 	u.Limits = users.Limits{Connections: request.MaxConnections, PublishRate: request.PublishRate, PublishBytes: request.PublishBytes}
-	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) { // do not check unchanged rules: an earlier release allowed more
+	if bytes.Equal(request.ACL, sources.WriteACL(u.Rules)) { // unchanged rules are not checked again: an earlier release accepted more
 		return secret, nil
 	}
 	if u.Rules, err = sources.ReadACL(request.ACL); err != nil {

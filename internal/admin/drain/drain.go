@@ -28,13 +28,13 @@ type Offloader struct {
 	mu       sync.Mutex
 	rate     int       // clients to send away each second; 0: no drain; mu guards all fields
 	from     time.Time // when the first clients are sent away
-	stay     *int      // clients left after the last step of the drain; nil before the first step
-	problem  string    // why the disconnections are not ordered yet, or ""
-	targets  targets   // empty unless the node drains or is near a limit
+	stay     *int      // how many clients were still connected after the drain's last step; nil before the first step
+	problem  string    // why the cluster has not yet ordered the disconnections, or ""
+	targets  targets   // the nodes that clients are sent to; empty unless this node drains or is near a limit
 	fallback string    // the MQTT Server Reference for drained clients if no other node can take them
 }
 
-// Drain begins to drain the node, or changes the rate.
+// Drain starts to send away rate clients a second once wait has passed. During a drain it changes the rate, and can shorten the wait.
 func (o *Offloader) Drain(rate int, wait time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -54,9 +54,9 @@ func (o *Offloader) Cancel() {
 // Progress describes a drain.
 type Progress struct {
 	Draining bool   `json:"draining"`
-	Rate     int    `json:"rate,omitzero" jsonschema:"clients a second"`
-	Clients  *int   `json:"clients,omitzero" jsonschema:"that are left; absent until the wait is over"`
-	Problem  string `json:"problem,omitzero" jsonschema:"why the cluster has not learned that the clients are gone, so that their work still waits for them"`
+	Rate     int    `json:"rate,omitzero" jsonschema:"how many clients are sent away each second"`
+	Clients  *int   `json:"clients,omitzero" jsonschema:"how many clients are still connected; absent until the initial wait is over"`
+	Problem  string `json:"problem,omitzero" jsonschema:"why the cluster has not yet recorded the disconnections; until it has, messages assigned to these clients are not given to others"`
 }
 
 // Progress returns the state of the drain.
@@ -85,7 +85,7 @@ func (o *Offloader) Redirect(v5 bool) (reference string, leave bool) {
 type Node struct {
 	Load func() Load
 	Shed func(most int, redirect broker.Redirect) (stay int)
-	// Confirm returns nil once the cluster has ordered what this node has submitted, such as its clients' disconnections.
+	// Confirm returns nil once the cluster has ordered all commands that this node has submitted, such as its clients' disconnections.
 	Confirm func(context.Context) error
 	// Others returns the loads of the other nodes that answer.
 	Others func(context.Context) []Load
@@ -144,7 +144,7 @@ func (o *Offloader) plan(own *Load, isCrowded bool, others []Load) (most int) {
 		o.targets = targetsOf(others)
 	}
 	if o.rate > 0 && !slices.ContainsFunc(others, func(l Load) bool { return l.Reference != "" }) {
-		o.fallback = own.Reference // no other node advertises an address, so this node's must name a load balancer or another cluster
+		o.fallback = own.Reference // no other node advertises an address, so this node's is taken to be a load balancer or another cluster
 	}
 	switch {
 	case o.rate > 0 && !time.Now().Before(o.from):

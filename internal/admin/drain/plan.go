@@ -10,7 +10,7 @@ import (
 const (
 	crowded = 0.9 // a node that uses this much of a limit sends clients away
 	roomy   = 0.7 // a node that uses at most this much can take clients from others
-	filled  = 0.8 // the other nodes together send it only enough clients to reach this
+	filled  = 0.8 // the other nodes together send a node only enough clients to reach this fraction
 )
 
 // Load is a node's report of how much room it has for clients.
@@ -32,7 +32,7 @@ func (l *Load) excess() int {
 	return int(min(max(l.Connections-int64(crowded*float64(l.MaxConnections)), 0), max(l.Connections/100, 1)))
 }
 
-// target is a node that can take clients. Its room says how many it may get before its load is queried again.
+// target is a node that can take clients. Its field room is how many clients may be sent to it before its load is queried again.
 type target struct {
 	reference string
 	room      int64

@@ -27,8 +27,8 @@ type DetailQuery struct {
 type ClientDetail struct {
 	Client
 	SubscriptionList []Subscription `json:"subscriptions" jsonschema:"at most 1,000"`
-	Queue            []Message      `json:"mqueue_messages" jsonschema:"the first 100 that wait to be sent"`
-	Flights          []Flight       `json:"inflight_messages" jsonschema:"at most 100 that it has not acknowledged"`
+	Queue            []Message      `json:"mqueue_messages" jsonschema:"the first 100 messages that wait to be sent"`
+	Flights          []Flight       `json:"inflight_messages" jsonschema:"at most 100 messages that the client has not acknowledged"`
 	Will             *Message       `json:"will,omitzero"`
 	Meta             Origin         `json:"meta"`
 }
@@ -36,8 +36,8 @@ type ClientDetail struct {
 // Flight is a message that a client has not acknowledged.
 type Flight struct {
 	PacketID uint16   `json:"packet_id"`
-	Awaits   string   `json:"awaits" jsonschema:"the next packet: PUBACK, PUBREC, PUBREL or PUBCOMP"`
-	Message  *Message `json:"message,omitzero" jsonschema:"absent if it is never sent again, and so is not kept"`
+	Awaits   string   `json:"awaits" jsonschema:"the packet that is expected next: PUBACK, PUBREC, PUBREL or PUBCOMP"`
+	Message  *Message `json:"message,omitzero" jsonschema:"absent if the message will never be resent, because the node then does not keep it"`
 }
 
 // Client returns one client, or ErrNotFound.
@@ -46,7 +46,7 @@ func (c *Cluster) Client(ctx context.Context, q *DetailQuery) (*ClientDetail, er
 	if err := c.withState(func(m *replica.Machine) { stored = c.storedClient(m, q) }); err != nil {
 		return nil, err
 	}
-	nodes := c.cfg.Members.Numbers() // another node may be ahead of this one, or have admitted the client without a quorum
+	nodes := c.cfg.Members.Numbers() // ask all nodes: one may be ahead of this node, or have admitted the client without a quorum
 	if stored != nil {
 		if nodes = []int{stored.Node}; !stored.Connected {
 			return stored, nil
@@ -81,7 +81,7 @@ func (c *Cluster) storedClient(m *replica.Machine, q *DetailQuery) *ClientDetail
 	return d
 }
 
-// connectedClient returns a client of this node, or nil.
+// connectedClient returns the details of a client that is connected to this node, or nil.
 func (c *Cluster) connectedClient(_ context.Context, q *DetailQuery) (d *ClientDetail, err error) {
 	q.PayloadLimit = min(q.PayloadLimit, maxPayloadLimit)
 	err = c.withState(func(m *replica.Machine) {
@@ -122,7 +122,7 @@ func (d *ClientDetail) addSubscriptions(all iter.Seq[replica.Subscription], last
 }
 
 func (d *ClientDetail) addFlights(m *replica.Machine, q *DetailQuery, flights []session.Flight) {
-	numbered := map[uint64]int{} // index in d.Flights, by delivery number
+	numbered := map[uint64]int{} // maps the number of a delivery in the session's queue to its index in d.Flights
 	for i, f := range flights {
 		if d.Flights = append(d.Flights, Flight{PacketID: f.PacketID, Awaits: f.Awaits}); f.Numbered {
 			numbered[f.Number] = i

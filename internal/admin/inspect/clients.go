@@ -13,20 +13,20 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// Client is a connected client, or a session that waits for one.
+// Client is a connected client, or the session of a disconnected client.
 type Client struct {
 	ClientID       string    `json:"clientid"`
-	Node           int       `json:"node" jsonschema:"where it is connected, or was last"`
+	Node           int       `json:"node" jsonschema:"the node that the client is connected to, or was last connected to"`
 	Connected      bool      `json:"connected"`
 	Lasting        bool      `json:"is_persistent" jsonschema:"its session belongs to the cluster, and can outlive the connection"`
 	ExpiryInterval uint32    `json:"expiry_interval" jsonschema:"seconds that the session outlives the connection"`
-	DisconnectedAt time.Time `json:"disconnected_at,omitzero" jsonschema:"of a session that will expire"`
-	ExpiresAt      time.Time `json:"expires_at,omitzero" jsonschema:"when it will"`
+	DisconnectedAt time.Time `json:"disconnected_at,omitzero" jsonschema:"when the client disconnected; only for a session that will expire"`
+	ExpiresAt      time.Time `json:"expires_at,omitzero" jsonschema:"when the session will expire"`
 	Subscriptions  int       `json:"subscriptions_cnt"`
 	Queued         int       `json:"mqueue_len" jsonschema:"messages that wait to be sent"`
 
 	// The rest is zero unless the client is connected and its node has answered.
-	ConnectedAt   time.Time `json:"connected_at,omitzero" jsonschema:"absent, and all that follows zero, unless it is connected and its node has answered"`
+	ConnectedAt   time.Time `json:"connected_at,omitzero" jsonschema:"absent unless the client is connected and its node has answered; the fields that follow are then zero too"`
 	Username      string    `json:"username" jsonschema:"empty for an anonymous client"`
 	IPAddress     string    `json:"ip_address"`
 	Port          uint16    `json:"port"`
@@ -34,14 +34,14 @@ type Client struct {
 	KeepAlive     uint16    `json:"keepalive" jsonschema:"seconds"`
 	CleanStart    bool      `json:"clean_start"`
 	Bridge        bool      `json:"is_bridge"`
-	InFlight      int       `json:"inflight_cnt" jsonschema:"messages that it has not acknowledged"`
-	Dropped       uint64    `json:"mqueue_dropped" jsonschema:"messages at QoS 0 for which its queue had no room"`
-	Received      uint64    `json:"recv_msg" jsonschema:"messages from it"`
-	Sent          uint64    `json:"send_msg" jsonschema:"messages to it"`
-	BytesReceived uint64    `json:"recv_oct" jsonschema:"bytes from it"`
-	BytesSent     uint64    `json:"send_oct" jsonschema:"bytes to it"`
-	ReceiveRate   float64   `json:"recv_rate" jsonschema:"messages a second from it, over the last 4 to 9 s"`
-	SendRate      float64   `json:"send_rate" jsonschema:"messages a second to it"`
+	InFlight      int       `json:"inflight_cnt" jsonschema:"messages that the client has not acknowledged"`
+	Dropped       uint64    `json:"mqueue_dropped" jsonschema:"QoS 0 messages that were dropped because the client's queue was full"`
+	Received      uint64    `json:"recv_msg" jsonschema:"messages received from the client"`
+	Sent          uint64    `json:"send_msg" jsonschema:"messages sent to the client"`
+	BytesReceived uint64    `json:"recv_oct" jsonschema:"bytes received from the client"`
+	BytesSent     uint64    `json:"send_oct" jsonschema:"bytes sent to the client"`
+	ReceiveRate   float64   `json:"recv_rate" jsonschema:"messages a second received from the client, over the last 4 to 9 s"`
+	SendRate      float64   `json:"send_rate" jsonschema:"messages a second sent to the client"`
 }
 
 // ClientQuery filters and sorts clients.
@@ -55,7 +55,7 @@ type ClientQuery struct {
 	Paging
 }
 
-// ConnectionQuery filters by what only a client's own node knows.
+// ConnectionQuery filters by properties of the connection, which only the client's own node knows.
 type ConnectionQuery struct {
 	Username     *string    `query:"username"`
 	LikeUsername string     `query:"like_username" jsonschema:"a part of the user name"`
@@ -121,7 +121,7 @@ func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	}
 }
 
-// storedClients returns the source of the sessions in the replicated state whose client is not connected to a node that has answered.
+// storedClients returns the source of the sessions in the replicated state, except those of clients connected to a node in answered.
 func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
@@ -146,7 +146,7 @@ func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	}
 }
 
-// connectedKey returns a client's sort key. It reads only the field that is sorted by, since this is most of the cost of a list.
+// connectedKey returns a client's sort key. It reads only the field to sort by, since computing keys is most of the cost of a listing.
 func connectedKey(m *replica.Machine, v broker.View, node int, sort string) key {
 	k := key{client: v.ID()}
 	switch sort {
