@@ -12,7 +12,7 @@ import (
 
 // Settings has the limits that can be changed while the node runs. Its methods must be safe for concurrent use.
 type Settings interface {
-	// List returns the settings by name.
+	// List returns the settings, keyed by name.
 	List() map[string]config.Live
 	// Change applies all the values, or none if any is wrong.
 	Change(values map[string]string) error
@@ -20,14 +20,14 @@ type Settings interface {
 
 // SettingList is the answer to GET and PATCH /v1/settings.
 type SettingList struct {
-	Settings        map[string]config.Live `json:"settings" jsonschema:"by the name that foxmq.toml has"`
-	OutlivesRestart bool                   `json:"outlives_restart" jsonschema:"all of them do; to keep a change, make it in foxmq.toml too"`
+	Settings        map[string]config.Live `json:"settings" jsonschema:"keyed by the setting's name in foxmq.toml"`
+	OutlivesRestart bool                   `json:"outlives_restart" jsonschema:"a restart would keep all these values; to keep a change, make it in foxmq.toml too"`
 }
 
 func (s *Server) settingRoutes() []route {
 	return routesIf(s.cfg.Settings != nil,
 		operation("GET /v1/settings", tokens.Viewer, "The limits of this node that can be changed while it runs", s.listSettings),
-		operation("PATCH /v1/settings", tokens.Administrator, "Change such limits: the body has names and values as foxmq.toml does", s.changeSettings),
+		operation("PATCH /v1/settings", tokens.Administrator, "Change limits of this node; names and values are as in foxmq.toml", s.changeSettings),
 	)
 }
 
@@ -52,21 +52,21 @@ func (s *Server) changeSettings(ctx context.Context, in *struct{ Body map[string
 }
 
 type drainQuery struct {
-	Rate int `query:"rate" default:"100" from:"1" to:"1000000" jsonschema:"clients that are disconnected in a second"`
-	Wait int `query:"wait" default:"5" to:"3600" jsonschema:"seconds in which only /readyz changes, so that load balancers move on first"`
+	Rate int `query:"rate" default:"100" from:"1" to:"1000000" jsonschema:"how many clients are disconnected each second"`
+	Wait int `query:"wait" default:"5" to:"3600" jsonschema:"seconds to wait before the first client is disconnected; /readyz fails at once, so that load balancers can react first"`
 }
 
 func (s *Server) drainRoutes() []route {
 	o := s.cfg.Offloader
 	return routesIf(o != nil,
-		operation("GET /v1/drain", tokens.Viewer, "Whether this node drains, and how far it is",
+		operation("GET /v1/drain", tokens.Viewer, "Whether this node is being drained, and how many clients are left",
 			func(context.Context, *none) (drain.Progress, error) { return o.Progress(), nil }),
-		operation("POST /v1/drain", tokens.Administrator, "Send this node's clients elsewhere",
+		operation("POST /v1/drain", tokens.Administrator, "Drain this node: send its clients to other nodes",
 			func(_ context.Context, q *drainQuery) (drain.Progress, error) {
 				o.Drain(q.Rate, time.Duration(q.Wait)*time.Second)
 				return o.Progress(), nil
 			}),
-		operation("DELETE /v1/drain", tokens.Administrator, "Take clients again",
+		operation("DELETE /v1/drain", tokens.Administrator, "End the drain and accept clients again",
 			func(context.Context, *none) (none, error) { o.Cancel(); return none{}, nil }),
 	)
 }

@@ -43,7 +43,7 @@ func (s *Server) openAPI() (object, error) {
 	}
 	components := object{
 		"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}},
-		"responses":       object{"Error": object{"description": "A refusal", "content": d.content(jsonMedia, reflect.TypeFor[Error]())}},
+		"responses":       object{"Error": object{"description": "An error", "content": d.content(jsonMedia, reflect.TypeFor[Error]())}},
 	}
 	return object{
 		"openapi": "3.1.0", "info": object{"title": "FoxMQ", "version": "1"}, "tags": tags, "paths": paths, "components": components,

@@ -22,7 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// maxBulk bounds the messages of one request.
+// maxBulk is the largest number of messages in one request.
 const maxBulk = 10_000
 
 // Publish is a message to publish.
@@ -30,17 +30,17 @@ type Publish struct {
 	Topic      string             `json:"topic"`
 	Payload    string             `json:"payload,omitzero"`
 	Encoding   string             `json:"payload_encoding,omitzero" jsonschema:"plain, the default, or base64"`
-	QoS        byte               `json:"qos,omitzero" jsonschema:"towards subscribers; the answer waits for the order at any QoS"`
+	QoS        byte               `json:"qos,omitzero" jsonschema:"the QoS for delivery to subscribers; at any QoS, the response waits until the message is ordered"`
 	Retain     bool               `json:"retain,omitzero"`
 	Properties inspect.Properties `json:"properties,omitzero"`
 }
 
 // Published is the result of publishing a message.
 type Published struct {
-	Index   uint64    `json:"index,omitzero" jsonschema:"its place in the stream, the same on all nodes"`
-	Time    time.Time `json:"time,omitzero" jsonschema:"its consensus time"`
-	Code    string    `json:"code,omitzero" jsonschema:"instead of these, for a message of a list that was not ordered"`
-	Message string    `json:"message,omitzero" jsonschema:"why not"`
+	Index   uint64    `json:"index,omitzero" jsonschema:"the message's index in the stream, the same on all nodes"`
+	Time    time.Time `json:"time,omitzero" jsonschema:"the message's consensus time"`
+	Code    string    `json:"code,omitzero" jsonschema:"an error code; replaces index and time if this message of a bulk request was not ordered"`
+	Message string    `json:"message,omitzero" jsonschema:"why the message was not ordered"`
 }
 
 // The size limit of these request bodies is enough for the longest MQTT packet in base64.
@@ -58,7 +58,7 @@ type publishList []Publish
 // UnmarshalJSON counts the messages first, so that a list that is too long is refused before memory is allocated for it.
 func (l *publishList) UnmarshalJSON(text []byte) error {
 	var count []struct{}
-	if json.Unmarshal(text, &count); len(count) > maxBulk { //nolint:errcheck // decodeJSON says what is wrong
+	if json.Unmarshal(text, &count); len(count) > maxBulk { //nolint:errcheck // decodeJSON below reports the error
 		return fmt.Errorf("%d messages: want at most %d in a request", len(count), maxBulk)
 	}
 	return decodeJSON(text, (*[]Publish)(l))
@@ -116,7 +116,7 @@ func publishError(err error) error {
 	return refusal(status, "REFUSED", "refused: %s (0x%02X)", refused.Code, byte(refused.Code))
 }
 
-// packet converts the message to a PUBLISH. It refuses what MQTT cannot express, since the broker would close the connection.
+// packet converts the message to a PUBLISH. It refuses a message that is invalid in MQTT, since the broker would close the connection.
 func (m *Publish) packet() (p mqtt.Publish, err error) {
 	p = mqtt.Publish{
 		Topic: m.Topic, Payload: []byte(m.Payload), QoS: m.QoS, Retain: m.Retain, Expiry: m.Properties.Expiry, HasExpiry: m.Properties.Expiry > 0,
@@ -135,7 +135,7 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	case !topic.ValidName(m.Topic):
 		err = errors.New("topic: want 1 to 65,535 bytes without +, # and U+0000")
 	case strings.HasPrefix(m.Topic, "$foxmq/"):
-		err = errors.New("topic: those below $foxmq/ are for programs that hold a node")
+		err = errors.New("topic: topics below $foxmq/ are reserved for programs that embed a node")
 	case m.QoS > 2:
 		err = errors.New("qos: want 0, 1 or 2")
 	case !mqtt.FitsPayload(p.Forward, p.Payload):

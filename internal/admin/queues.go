@@ -22,35 +22,35 @@ type Queues interface {
 	SystemTime(at int64) time.Time
 }
 
-// QueueSettings are the settings of a queue. In a request, zero keeps the present value, or gives a new queue the default.
+// QueueSettings are the settings of a queue. In a request, zero keeps the current value, or gives a new queue the default.
 type QueueSettings struct {
-	Filter      string `json:"filter,omitzero" jsonschema:"the topics that it collects; cannot be changed"`
-	MaxMessages uint32 `json:"max_messages,omitzero" jsonschema:"limit on its messages, and likewise on its dead letters"`
-	MaxBytes    uint32 `json:"max_bytes,omitzero" jsonschema:"the same for their size"`
-	Expiry      uint32 `json:"expiry,omitzero" jsonschema:"seconds without a member after which it is removed; 4294967295: never"`
-	MaxAttempts uint32 `json:"max_attempts,omitzero" jsonschema:"failures after which a message becomes a dead letter"`
-	Prefetch    uint32 `json:"prefetch,omitzero" jsonschema:"unacknowledged messages of one member"`
-	AtLimit     string `json:"at_limit,omitzero" jsonschema:"when it is full: drop new messages, or refuse their publishers"`
+	Filter      string `json:"filter,omitzero" jsonschema:"the topic filter whose messages the queue collects; cannot be changed"`
+	MaxMessages uint32 `json:"max_messages,omitzero" jsonschema:"the most messages that the queue holds; the same limit applies separately to its dead letters"`
+	MaxBytes    uint32 `json:"max_bytes,omitzero" jsonschema:"the most bytes that its messages take; the same limit applies separately to its dead letters"`
+	Expiry      uint32 `json:"expiry,omitzero" jsonschema:"the queue is removed after this many seconds without a subscriber; 4294967295: never"`
+	MaxAttempts uint32 `json:"max_attempts,omitzero" jsonschema:"a message becomes a dead letter after this many failed deliveries"`
+	Prefetch    uint32 `json:"prefetch,omitzero" jsonschema:"the most unacknowledged messages that one subscriber may have"`
+	AtLimit     string `json:"at_limit,omitzero" jsonschema:"what a full queue does: drop discards new messages, refuse rejects them with an error to the publisher"`
 }
 
 // Queue describes a queue.
 type Queue struct {
-	Name string `json:"name" jsonschema:"$queue/<name> joins it"`
+	Name string `json:"name" jsonschema:"clients join the queue by subscribing to $queue/<name>"`
 	QueueSettings
-	Owner     string    `json:"owner" jsonschema:"whose share it counts towards: a label as in GET /v1/quotas"`
-	Members   int       `json:"members" jsonschema:"connected or not"`
-	Waiting   int       `json:"waiting" jsonschema:"messages that no member has"`
-	InFlight  int       `json:"in_flight" jsonschema:"messages that members have yet to acknowledge"`
-	Bytes     int       `json:"bytes" jsonschema:"size of both"`
-	Dead      int       `json:"dead" jsonschema:"dead letters, which $queue/<name>.dead reads"`
-	Dropped   uint64    `json:"dropped" jsonschema:"messages and dead letters for which it had no room"`
-	Refusing  bool      `json:"refusing" jsonschema:"whether it is full and refuses publishers"`
-	ExpiresAt time.Time `json:"expires_at,omitzero" jsonschema:"when it is removed, unless a member joins"`
+	Owner     string    `json:"owner" jsonschema:"the account that the queue is charged to, by its label in GET /v1/quotas"`
+	Members   int       `json:"members" jsonschema:"the queue's subscribers, connected or not"`
+	Waiting   int       `json:"waiting" jsonschema:"messages that are not assigned to a subscriber yet"`
+	InFlight  int       `json:"in_flight" jsonschema:"messages that subscribers have not acknowledged yet"`
+	Bytes     int       `json:"bytes" jsonschema:"the size of the waiting messages and of those in flight"`
+	Dead      int       `json:"dead" jsonschema:"dead letters; subscribe to $queue/<name>.dead to read them"`
+	Dropped   uint64    `json:"dropped" jsonschema:"messages and dead letters that were dropped because the queue was full"`
+	Refusing  bool      `json:"refusing" jsonschema:"whether the queue is full and refuses publishers"`
+	ExpiresAt time.Time `json:"expires_at,omitzero" jsonschema:"when the queue will be removed, unless a client subscribes to it before"`
 }
 
 // QueueList has all queues.
 type QueueList struct {
-	Queues []Queue `json:"queues" jsonschema:"by name"`
+	Queues []Queue `json:"queues" jsonschema:"sorted by name"`
 }
 
 type queueName struct {
@@ -66,7 +66,7 @@ func (s *Server) queueRoutes() []route {
 	return routesIf(s.cfg.Queues != nil,
 		operation("GET /v1/queues", tokens.Viewer, "List the queues", s.listQueues),
 		operation("PUT /v1/queues/{name}", tokens.Administrator, "Create a queue, or change its settings", ordered(s.setQueue)),
-		operation("DELETE /v1/queues/{name}", tokens.Administrator, "Remove a queue, or with NAME.dead its dead letters", ordered(s.removeQueue)),
+		operation("DELETE /v1/queues/{name}", tokens.Administrator, "Remove a queue, or only its dead letters if the name ends in .dead", ordered(s.removeQueue)),
 	)
 }
 

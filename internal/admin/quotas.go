@@ -26,7 +26,7 @@ type Quotas interface {
 	Set(ctx context.Context, cmd *replica.SetQuota) (replica.Outcome, error)
 }
 
-// maxAccounts is the most accounts in a response.
+// maxAccounts is the largest number of accounts in a response.
 const maxAccounts = 1000
 
 // NoQuota removes a quota in a QuotaChange.
@@ -35,11 +35,11 @@ const NoQuota = -1
 // Pool is a limited resource that users share, such as sessions or retained messages.
 type Pool struct {
 	Name  string `json:"name"`
-	Size  int64  `json:"size" jsonschema:"for all users together; that of connections is for each node"`
-	Bytes bool   `json:"bytes" jsonschema:"whether it counts bytes"`
+	Size  int64  `json:"size" jsonschema:"the limit for all users together; the limit on connections applies to each node"`
+	Bytes bool   `json:"bytes" jsonschema:"whether the pool is measured in bytes"`
 }
 
-// Pools lists the pools, in the order of their numbers.
+// Pools lists the pools of the replicated state, in the order of the replica.Pool constants.
 func Pools() (all []Pool) {
 	for p := range replica.Pools {
 		all = append(all, Pool{p.String(), replica.DefaultLimits.Size(p), strings.HasSuffix(p.String(), "_bytes")})
@@ -49,29 +49,29 @@ func Pools() (all []Pool) {
 
 // Account says how much of each pool a user, an operator or a bridge holds.
 type Account struct {
-	Kind  string           `json:"kind" jsonschema:"user, operator, bridge, or unknown for what was stored below machine level 7"`
-	Name  string           `json:"name" jsonschema:"of the user, the bridge or the operator's queue; empty for anonymous clients"`
+	Kind  string           `json:"kind" jsonschema:"user, operator or bridge; unknown for data that was stored before machine level 7"`
+	Name  string           `json:"name" jsonschema:"the name of the user, the bridge or the operator's queue; empty for anonymous clients"`
 	Label string           `json:"label" jsonschema:"kind and name as the list of problems shows them"`
-	Held  map[string]int64 `json:"held" jsonschema:"by pool; those of which it holds nothing are left out"`
-	Quota map[string]int64 `json:"quota" jsonschema:"by pool; those without a quota are left out"`
+	Held  map[string]int64 `json:"held" jsonschema:"the amount in use, by pool name; unused pools are left out"`
+	Quota map[string]int64 `json:"quota" jsonschema:"the quota, by pool name; pools without a quota are left out"`
 }
 
 // AccountList is the answer to GET /v1/quotas.
 type AccountList struct {
-	Enforced bool      `json:"enforced" jsonschema:"whether shares and quotas apply, as they do from machine level 7 on"`
+	Enforced bool      `json:"enforced" jsonschema:"whether shares and quotas are enforced, which needs machine level 7"`
 	Pools    []Pool    `json:"pools"`
-	Accounts []Account `json:"accounts" jsonschema:"at most 1000; first those that hold the largest part of a pool or quota"`
-	Count    int       `json:"count" jsonschema:"accounts, listed or not"`
+	Accounts []Account `json:"accounts" jsonschema:"at most 1000; the accounts that use the largest part of a pool or quota come first"`
+	Count    int       `json:"count" jsonschema:"the number of all accounts, including unlisted ones"`
 
-	NodePools    []Pool    `json:"node_pools" jsonschema:"those that the answering node keeps for itself; they have shares at any machine level, and no quotas"`
-	NodeAccounts []Account `json:"node_accounts" jsonschema:"what users hold of these; at most 1000, the largest first"`
+	NodePools    []Pool    `json:"node_pools" jsonschema:"the pools that are local to the answering node; shares apply to them at any machine level, and they have no quotas"`
+	NodeAccounts []Account `json:"node_accounts" jsonschema:"each user's use of the pools in node_pools; at most 1000, the largest first"`
 }
 
 // QuotaChange sets or removes some quotas of a user.
 type QuotaChange struct {
-	User      string           `json:"user,omitzero" jsonschema:"from whatever source; it need not exist yet"`
-	Anonymous bool             `json:"anonymous,omitzero" jsonschema:"instead of a user: all anonymous clients together"`
-	Quota     map[string]int64 `json:"quota" jsonschema:"by pool; -1 removes a quota, and those that are left out stay"`
+	User      string           `json:"user,omitzero" jsonschema:"a user name from any source of users; the user need not exist yet"`
+	Anonymous bool             `json:"anonymous,omitzero" jsonschema:"set this instead of user to limit all anonymous clients together"`
+	Quota     map[string]int64 `json:"quota" jsonschema:"the quota, by pool name; -1 removes a quota, and pools that are left out keep their quota"`
 }
 
 type accountQuery struct {
@@ -84,7 +84,7 @@ type quotaChange struct {
 
 func (s *Server) quotaRoutes() []route {
 	return routesIf(s.cfg.Quotas != nil,
-		operation("GET /v1/quotas", tokens.Viewer, "List who holds how much of the cluster, with their quotas", s.listAccounts),
+		operation("GET /v1/quotas", tokens.Viewer, "List each user's use of the cluster's resources, with quotas", s.listAccounts),
 		operation("PUT /v1/quotas", tokens.Administrator, "Set or remove quotas of a user", ordered(s.setQuota)),
 	)
 }
@@ -109,7 +109,7 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 	return list, err
 }
 
-// addNodeAccounts adds what a user holds on this node. An empty user means all users.
+// addNodeAccounts adds this node's local pools to the list, and a user's use of them. An empty user means all users.
 func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	for p := range broker.Pools {
 		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Quotas.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})

@@ -14,9 +14,9 @@ import (
 )
 
 type refusedQuery struct {
-	Name   string `query:"name" jsonschema:"only those of this bridge, which may be gone"`
-	Cursor string `query:"cursor" jsonschema:"the cursor of the page before"`
-	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows of a page"`
+	Name   string `query:"name" jsonschema:"list only the messages of this bridge, even if it has been removed"`
+	Cursor string `query:"cursor" jsonschema:"the cursor from the previous page"`
+	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"the number of rows on a page"`
 }
 
 // Check validates the query.
@@ -30,7 +30,7 @@ func (q *refusedQuery) Check() error {
 // checkBridgeName refuses invalid names. The name becomes part of a topic filter, so it must not contain wildcards.
 func checkBridgeName(name string) error {
 	if !replica.ValidBridgeName(name) {
-		return errors.New("name: want that of a bridge, in lower-case letters, digits, - and _")
+		return errors.New("name: want a bridge's name, in lower-case letters, digits, - and _")
 	}
 	return nil
 }
@@ -48,30 +48,30 @@ type refusedOne struct {
 // Check validates the path.
 func (in *refusedOne) Check() error {
 	if !topic.ValidName(in.ID) || strings.Contains(in.ID, "/") {
-		return errors.New("id: want that of a message which was set aside")
+		return errors.New("id: want the ID of a message that a bridge has set aside")
 	}
 	return checkBridgeName(in.Name)
 }
 
 type resendOne struct {
 	refusedOne
-	Topic string `query:"topic" jsonschema:"on which to publish a message that came in; absent: as the bridge's rules say"`
+	Topic string `query:"topic" jsonschema:"the topic on which to publish a message that came from the remote system; absent: the bridge's rules choose it"`
 }
 
 func (s *Server) refusedRoutes() []route {
 	const role = tokens.Administrator
 	return []route{
-		operation("GET /v1/bridges/refused", tokens.Viewer, "List the messages that bridges have set aside", s.listRefused),
-		operation("POST /v1/bridges/{name}/resend", role, "Send the messages that a bridge has set aside again",
+		operation("GET /v1/bridges/refused", tokens.Viewer, "List the messages that bridges could not deliver and have set aside", s.listRefused),
+		operation("POST /v1/bridges/{name}/resend", role, "Resend all messages that a bridge has set aside",
 			ordered(func(ctx context.Context, in *refusedAll) (bridge.Resent, error) {
 				return s.resend(ctx, in.Name, "+", "")
 			})),
-		operation("POST /v1/bridges/{name}/resend/{id}", role, "Send one of them again",
+		operation("POST /v1/bridges/{name}/resend/{id}", role, "Resend one message that a bridge has set aside",
 			ordered(func(ctx context.Context, in *resendOne) (bridge.Resent, error) {
 				return s.resend(ctx, in.Name, in.ID, in.Topic)
 			})),
 		operation("DELETE /v1/bridges/{name}/refused", role, "Remove the messages that a bridge has set aside", ordered(s.discardRefused)),
-		operation("DELETE /v1/bridges/{name}/refused/{id}", role, "Remove one of them", func(ctx context.Context, in *refusedOne) (none, error) {
+		operation("DELETE /v1/bridges/{name}/refused/{id}", role, "Remove one set-aside message", func(ctx context.Context, in *refusedOne) (none, error) {
 			return s.deleteRetained(ctx, &topicPath{replica.RefusedTopics(in.Name) + in.ID})
 		}),
 	}
@@ -98,7 +98,7 @@ func (s *Server) discardRefused(ctx context.Context, in *refusedAll) (none, erro
 	if !errors.Is(err, bridge.ErrUnknown) {
 		return none{}, bridgeError(err)
 	}
-	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt) // a removed bridge may have left some; fails only if the node has stopped
+	left, _ := s.cfg.Bridges.Refusals(in.Name, "", math.MaxInt) // a removed bridge may have left messages; fails only if the node stopped
 	if len(left.Data) == 0 {
 		return none{}, bridgeError(err)
 	}

@@ -21,7 +21,7 @@ import (
 // maxBody limits a request body, in bytes, unless the struct tag of the field Body sets another limit.
 const maxBody = "16384"
 
-// Only largeBodies requests with a large body are served at a time. Each has largeBodyTimeout to send its body.
+// A body of more than largeBody bytes is large. Only largeBodies such requests are served at a time; each has largeBodyTimeout to send it.
 const (
 	largeBody        = 1 << 20
 	largeBodies      = 4
@@ -35,7 +35,7 @@ func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done 
 	}
 	s.large <- struct{}{}
 	control, due := http.NewResponseController(w), time.Now().Add(largeBodyTimeout)
-	_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // these fail for a call within the process, which needs no deadline
+	_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // these fail only for in-process calls, which need no deadline
 	return func() { <-s.large }
 }
 

@@ -17,13 +17,12 @@ import (
 // orderTimeout is how long a request waits for its change to be ordered.
 const orderTimeout = 5 * time.Second
 
-// route is an operation of the API. The mux, the check of roles, the log of changes and the OpenAPI document are all built from the
-// routes.
+// route is an operation of the API. The HTTP mux, the role check, the audit log and the OpenAPI document are all built from the routes.
 type route struct {
 	pattern      string      // an http.ServeMux pattern that includes the method
 	role         tokens.Role // the role that may use the route; administrators always may
 	summary      string
-	firstRelease bool // as in FoxMQ's first release: no token needed unless the operator set one, and errors have the key "error"
+	firstRelease bool // the route keeps the first release's rules: no token is needed unless one is set, and errors have the key "error"
 
 	in    reflect.Type // a struct of parameters, see readRequest
 	out   reflect.Type // the response body; the type none means status 204
@@ -31,13 +30,13 @@ type route struct {
 	serve func(w http.ResponseWriter, r *http.Request) error
 }
 
-// These values are not roles of tokens. Each opens a route to more than one role.
+// Routes use these two values in place of a role. No token has them: each opens a route to more than one role.
 const (
 	everybody tokens.Role = "everybody" // even without a token
 	anyRole   tokens.Role = "any"
 )
 
-// none stands for no parameters, or no answer.
+// none is the parameter type of a route without parameters, and the result type of a route without a response body.
 type none struct{}
 
 // operation returns a route that answers with JSON.
@@ -143,8 +142,8 @@ type Error struct {
 	Status    int    `json:"-"`
 	Code      string `json:"code" jsonschema:"the kind of error, such as BAD_REQUEST"`
 	Message   string `json:"message" jsonschema:"the cause and the remedy"`
-	Released  string `json:"error,omitzero" jsonschema:"the message again, on the routes of the first release"`
-	TokenFile string `json:"token_file,omitzero" jsonschema:"with 401 on loopback: where the node keeps its own token"`
+	Released  string `json:"error,omitzero" jsonschema:"the same as message; only on the routes that FoxMQ's first release already had"`
+	TokenFile string `json:"token_file,omitzero" jsonschema:"the path of the file that contains the node's generated token; only with status 401 on a loopback address"`
 }
 
 func (e *Error) Error() string { return e.Message }

@@ -11,12 +11,12 @@ import (
 const (
 	pointEvery   = 2 * time.Second
 	keptPoints   = 150
-	rateReadings = 5 // readings from which the current rates are computed
+	rateReadings = 5 // how many of the latest readings are kept to compute the current rates
 )
 
-// Point holds the statistics of two seconds.
+// Point holds the statistics of one two-second interval.
 type Point struct {
-	Time        time.Time `json:"time" jsonschema:"the end of the two seconds"`
+	Time        time.Time `json:"time" jsonschema:"the end of the two-second interval"`
 	Connections int64     `json:"connections"`
 	Rates
 }
@@ -70,7 +70,7 @@ func (p *recentStats) points(context.Context, *struct{}) ([]Point, error) {
 
 // History holds the cluster's statistics of the last five minutes.
 type History struct {
-	Data []Point `json:"data" jsonschema:"oldest first; messages and connections of all nodes together, and the latency of the slowest"`
+	Data []Point `json:"data" jsonschema:"oldest first; message rates and connections are sums over all nodes, latencies are those of the slowest node"`
 	Meta Origin  `json:"meta"`
 }
 

@@ -2,8 +2,8 @@
 // statistics. Its types are those of the HTTP API, with EMQX's names where they fit.
 //
 // Sessions, their subscriptions and retained messages are in the replicated state, which this node has. Only a client's own node knows its
-// user, address, rates and, if its session is not persistent, its subscriptions. Those are queried through package rpc, and list.go merges
-// the answers.
+// user, address, rates and, if its session is not persistent, its subscriptions. This package asks the nodes for these details through
+// package rpc, and list.go merges the answers.
 //
 // # Concurrency
 //
@@ -45,7 +45,7 @@ type Config struct {
 	Broker  *broker.Broker
 	Members *rpc.Members
 	Reading func() Reading // this node's current statistics
-	// Problems returns what is wrong, given the answers of all nodes.
+	// Problems returns the cluster's problems, given the reports of all nodes.
 	Problems func(context.Context, Nodes) []Problem
 }
 
@@ -62,7 +62,7 @@ type Cluster struct {
 	history       *rpc.Question[struct{}, []Point]
 }
 
-// New returns a Cluster, and registers the RPCs with which nodes query each other for it.
+// New returns a Cluster, and registers the RPCs through which the Clusters of different nodes query each other.
 func New(cfg Config) *Cluster {
 	c := &Cluster{cfg: cfg, walking: make(chan struct{}, 1)}
 	c.clients = newLister(c, "clients", c.connectedClients(), c.storedClients)
@@ -75,6 +75,6 @@ func New(cfg Config) *Cluster {
 
 // Origin says how current and how complete an answer is.
 type Origin struct {
-	Index  uint64       `json:"index" jsonschema:"the index of the stream at which the replicated part was read"`
-	Silent []rpc.Silent `json:"unanswered" jsonschema:"nodes that did not answer: what only they know is missing"`
+	Index  uint64       `json:"index" jsonschema:"the stream index at which the replicated state was read"`
+	Silent []rpc.Silent `json:"unanswered" jsonschema:"the nodes that did not answer; the data that only they have is missing"`
 }

@@ -41,7 +41,7 @@ func encodeKeys(keys []key) (all []byte) {
 	return all
 }
 
-// mergeKeys merges sorted lists of encoded keys. For each of the first n keys it returns the index of its list. It consumes the lists.
+// mergeKeys merges sorted lists of encoded keys, and consumes them. For each of the first n keys it returns the index of the key's list.
 func mergeKeys(lists [][]byte, n, direction int) (from []int) {
 	head := func(list []byte) []byte { return list[1:min(len(list), 1+int(list[0]))] }
 	for len(from) < n {

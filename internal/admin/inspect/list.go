@@ -24,7 +24,7 @@ const (
 // Paging selects a page of a list.
 type Paging struct {
 	Page  int    `query:"page" default:"1" from:"1" to:"500000"`
-	Limit int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows of a page"`
+	Limit int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"the number of rows on a page"`
 	Order string `query:"order" default:"asc" of:"asc,desc"`
 }
 
@@ -54,7 +54,7 @@ type List[R any] struct {
 type Meta struct {
 	Page    int  `json:"page"`
 	Limit   int  `json:"limit"`
-	Count   int  `json:"count" jsonschema:"rows of all pages"`
+	Count   int  `json:"count" jsonschema:"the number of rows on all pages together"`
 	HasNext bool `json:"hasnext"`
 	Origin
 }
@@ -65,7 +65,7 @@ type query interface {
 	paging() Paging
 }
 
-// source provides this node's part of a list. Its functions run on the goroutine that applies transactions.
+// source provides one part of a list: this node's own rows, or the replicated ones. Its functions run on the apply goroutine (walk.go).
 type source[Q, R any] struct {
 	scan func(m *replica.Machine, q *Q, goOn func() bool, found func(key))
 	row  func(m *replica.Machine, k key) *R // nil if the row has disappeared since the scan
@@ -161,7 +161,7 @@ func (l *lister[Q, R]) list(ctx context.Context, q *Q) (list List[R], err error)
 	return list, err
 }
 
-// scan returns the keys of a part up to the end of the page, and the number of all its rows.
+// scan returns a source's sort keys from its first row up to the end of the requested page, and the total number of its matching rows.
 func (l *lister[Q, R]) scan(ctx context.Context, s source[Q, R], q *Q) (keys []key, count int, err error) {
 	if err := (*q).Check(); err != nil {
 		return nil, 0, err
@@ -172,7 +172,7 @@ func (l *lister[Q, R]) scan(ctx context.Context, s source[Q, R], q *Q) (keys []k
 	return t.sorted(), t.count, err
 }
 
-// read returns rows of a part, and the stream's index at the time when the last one was read.
+// read returns the rows that e selects from keys, and the stream's index at the time when the last row was read.
 func (l *lister[Q, R]) read(ctx context.Context, s source[Q, R], keys []key, e *excerpt) (rows []*R, index uint64, err error) {
 	if e.Skip < 0 || e.Take < 0 || e.Take > maxLimit || e.Skip > len(keys)-e.Take {
 		return nil, 0, errors.New("too many lists are asked for at a time; try again")
@@ -205,7 +205,7 @@ func (l *lister[Q, R]) readRows(ctx context.Context, e *excerpt) ([]*R, error) {
 	return rows, err
 }
 
-// keep keeps a selection, and drops the oldest if there are too many.
+// keep stores a selection, and drops the oldest selections if all together have more than maxKept keys.
 func (l *lister[Q, R]) keep(k *keptSelection) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,12 +16,12 @@ type Message struct {
 	Retain     bool       `json:"retain"`
 	Size       int        `json:"payload_size" jsonschema:"bytes of the whole payload"`
 	Payload    string     `json:"payload,omitzero"`
-	Encoding   string     `json:"payload_encoding" jsonschema:"plain; base64 if it is not UTF-8; hidden for viewers, who see no properties either"`
+	Encoding   string     `json:"payload_encoding" jsonschema:"plain; base64 if the payload is not UTF-8; hidden for the role viewer, which sees no properties either"`
 	Truncated  bool       `json:"truncated,omitzero" jsonschema:"the payload is cut off, or long properties are left out"`
 	Properties Properties `json:"properties,omitzero"`
-	Index      uint64     `json:"index,omitzero" jsonschema:"its place in the stream, if that is known"`
-	Time       time.Time  `json:"publish_at,omitzero" jsonschema:"its consensus time, if that is known"`
-	From       string     `json:"from_clientid,omitzero" jsonschema:"who has published a retained message"`
+	Index      uint64     `json:"index,omitzero" jsonschema:"the message's index in the stream, if known"`
+	Time       time.Time  `json:"publish_at,omitzero" jsonschema:"the message's consensus time, if known"`
+	From       string     `json:"from_clientid,omitzero" jsonschema:"the client that published a retained message"`
 	ExpiresAt  time.Time  `json:"expires_at,omitzero" jsonschema:"when a retained message expires"`
 }
 
@@ -32,8 +32,8 @@ type Properties struct {
 	ContentType       string            `json:"content_type,omitzero"`
 	ResponseTopic     string            `json:"response_topic,omitzero"`
 	Correlation       string            `json:"correlation_data,omitzero"`
-	BinaryCorrelation []byte            `json:"correlation_data_base64,omitzero" jsonschema:"instead, if it is not UTF-8"`
-	User              map[string]string `json:"user_properties,omitempty" jsonschema:"of a name that repeats, the last value"`
+	BinaryCorrelation []byte            `json:"correlation_data_base64,omitzero" jsonschema:"replaces correlation_data if the data is not UTF-8"`
+	User              map[string]string `json:"user_properties,omitempty" jsonschema:"if a name occurs several times, only its last value"`
 }
 
 const (
@@ -43,7 +43,7 @@ const (
 
 // Payloads says how much of the payloads and properties of messages is shown.
 type Payloads struct {
-	PayloadLimit int  `query:"payload_limit" default:"1024" to:"65536" jsonschema:"bytes that are shown of each payload"`
+	PayloadLimit int  `query:"payload_limit" default:"1024" to:"65536" jsonschema:"how many bytes of each payload are shown"`
 	Visible      bool // the caller may see payloads
 }
 

@@ -14,50 +14,50 @@ type Node struct {
 	Node        int     `json:"node"`
 	Version     string  `json:"version"`
 	Ready       bool    `json:"ready"`
-	Reason      string  `json:"reason,omitzero" jsonschema:"why it is not ready, as /readyz says it"`
+	Reason      string  `json:"reason,omitzero" jsonschema:"why the node is not ready, in the words of /readyz"`
 	Uptime      int64   `json:"uptime" jsonschema:"milliseconds"`
-	Index       uint64  `json:"index" jsonschema:"of the last transaction that it has applied"`
-	Behind      uint64  `json:"behind" jsonschema:"transactions that the asked node had applied before it asked, and this one has not"`
-	Round       uint64  `json:"round" jsonschema:"that it is deciding"`
-	Level       uint64  `json:"level" jsonschema:"of the replicated machine"`
-	Peers       int     `json:"peers" jsonschema:"other members that it is connected to"`
-	Connections int64   `json:"connections" jsonschema:"its clients"`
+	Index       uint64  `json:"index" jsonschema:"the stream index of the last transaction that the node has applied"`
+	Behind      uint64  `json:"behind" jsonschema:"how many transactions this node is behind the node that answers the request"`
+	Round       uint64  `json:"round" jsonschema:"the consensus round that the node is deciding"`
+	Level       uint64  `json:"level" jsonschema:"the machine level: the version of the replicated state machine's rules"`
+	Peers       int     `json:"peers" jsonschema:"how many other members the node is connected to"`
+	Connections int64   `json:"connections" jsonschema:"how many clients are connected to the node"`
 	Memory      int64   `json:"memory_used" jsonschema:"bytes"`
 	DiskFree    int64   `json:"disk_free" jsonschema:"bytes; -1: unknown"`
 	Limits      []Limit `json:"limits"`
 	Rates
 
 	// Nodes of earlier releases do not report the following fields.
-	History  *Stream   `json:"history,omitzero" jsonschema:"what it keeps of the ordered stream"`
-	Problems []Problem `json:"problems,omitzero" jsonschema:"what it finds wrong"`
+	History  *Stream   `json:"history,omitzero" jsonschema:"the part of the ordered stream that the node keeps on disk"`
+	Problems []Problem `json:"problems,omitzero" jsonschema:"the problems that the node reports"`
 }
 
 // Stream sums up the part of the ordered stream that a node keeps.
 type Stream struct {
-	Keep    string `json:"keep" jsonschema:"its setting keep-stream"`
+	Keep    string `json:"keep" jsonschema:"the node's setting keep-stream"`
 	Bytes   int64  `json:"bytes"`
-	First   uint64 `json:"first" jsonschema:"the lowest index; 0: it keeps nothing"`
-	Missing uint64 `json:"missing" jsonschema:"indexes above that which it lacks"`
+	First   uint64 `json:"first" jsonschema:"the lowest stream index that the node has; 0: it keeps nothing"`
+	Missing uint64 `json:"missing" jsonschema:"how many indexes above first are missing on the node"`
 }
 
 // Limit is a limit and how much of it is used.
 type Limit struct {
-	Name    string `json:"name" jsonschema:"the setting, or what is limited in the replicated state"`
+	Name    string `json:"name" jsonschema:"the name of the setting, or of the limited resource in the replicated state"`
 	Used    int64  `json:"used"`
 	Max     int64  `json:"max"`
-	Bytes   bool   `json:"bytes,omitzero" jsonschema:"the two count bytes"`
-	Cluster bool   `json:"cluster,omitzero" jsonschema:"it limits the replicated state, alike on all nodes"`
+	Bytes   bool   `json:"bytes,omitzero" jsonschema:"used and max count bytes"`
+	Cluster bool   `json:"cluster,omitzero" jsonschema:"the limit applies to the replicated state, and is the same on all nodes"`
 }
 
 // Rates holds the rates and latencies over a span of time.
 type Rates struct {
 	Received    float64 `json:"received_msg_rate" jsonschema:"messages a second from clients"`
 	Sent        float64 `json:"sent_msg_rate" jsonschema:"messages a second to clients"`
-	Dropped     float64 `json:"dropped_msg_rate" jsonschema:"messages a second for which a queue had no room"`
-	Rounds      float64 `json:"round_rate" jsonschema:"rounds a second"`
-	OrderP50    float64 `json:"order_p50_ms" jsonschema:"from submitted to applied; 0: nothing was"`
+	Dropped     float64 `json:"dropped_msg_rate" jsonschema:"messages a second that were dropped because a client's queue was full"`
+	Rounds      float64 `json:"round_rate" jsonschema:"consensus rounds a second"`
+	OrderP50    float64 `json:"order_p50_ms" jsonschema:"median time from submitting a transaction until it is applied; 0: none was submitted"`
 	OrderP99    float64 `json:"order_p99_ms"`
-	DeliveryP50 float64 `json:"delivery_p50_ms" jsonschema:"from applied to written; 0: nothing was"`
+	DeliveryP50 float64 `json:"delivery_p50_ms" jsonschema:"median time from applying a message until it is written to a subscriber; 0: none was written"`
 	DeliveryP99 float64 `json:"delivery_p99_ms"`
 }
 
@@ -128,15 +128,15 @@ const (
 
 // Problem is something that is wrong now, or was recently. Package status has the list of all kinds.
 type Problem struct {
-	Kind     string    `json:"kind" jsonschema:"one of docs/problems.md; it never changes"`
+	Kind     string    `json:"kind" jsonschema:"one of the kinds in docs/problems.md; their names never change"`
 	Severity Severity  `json:"severity" jsonschema:"critical, warning or info"`
-	Subject  string    `json:"subject,omitzero" jsonschema:"the queue, bridge, client, member or limit; none: the node itself"`
+	Subject  string    `json:"subject,omitzero" jsonschema:"the affected queue, bridge, client, member or limit; absent if the node itself is affected"`
 	Text     string    `json:"text" jsonschema:"what is wrong, and why"`
 	Remedy   string    `json:"remedy,omitzero"`
 	Lost     uint64    `json:"lost,omitzero" jsonschema:"acknowledged messages that the subject has lost in this way since the node's start"`
 	Nodes    []int     `json:"nodes" jsonschema:"the nodes that report it"`
-	Cluster  bool      `json:"cluster,omitzero" jsonschema:"it is one problem of the cluster, however many nodes report it"`
-	Since    time.Time `json:"since,omitzero" jsonschema:"when it was first seen; none: unknown"`
+	Cluster  bool      `json:"cluster,omitzero" jsonschema:"the problem concerns the whole cluster, and is listed once even if several nodes report it"`
+	Since    time.Time `json:"since,omitzero" jsonschema:"when the problem was first seen; absent if unknown"`
 }
 
 // Reporters names the nodes that report the problem: "node 2", or "nodes 0, 1".

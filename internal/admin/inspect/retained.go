@@ -16,8 +16,8 @@ const maxPageBytes = 16 << 20
 
 // Scrolling selects a page of a list that is sorted by topic.
 type Scrolling struct {
-	Cursor string `query:"cursor" jsonschema:"meta.cursor of the page before"`
-	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"rows of a page"`
+	Cursor string `query:"cursor" jsonschema:"meta.cursor of the previous page"`
+	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"the number of rows on a page"`
 }
 
 // Scroll is a page of a list that is sorted by topic.
@@ -29,8 +29,8 @@ type Scroll[R any] struct {
 // ScrollMeta describes a page.
 type ScrollMeta struct {
 	HasNext bool   `json:"hasnext"`
-	Cursor  string `json:"cursor,omitzero" jsonschema:"asks for the next page"`
-	Total   int    `json:"total" jsonschema:"all retained messages of the cluster"`
+	Cursor  string `json:"cursor,omitzero" jsonschema:"pass this as the parameter cursor to get the next page"`
+	Total   int    `json:"total" jsonschema:"the number of all retained messages of the cluster"`
 	Index   uint64 `json:"index" jsonschema:"the index of the stream at which the page was read"`
 }
 
@@ -40,7 +40,7 @@ func scrolled(m *replica.Machine, cursor string) ScrollMeta {
 
 // RetainedQuery filters retained messages.
 type RetainedQuery struct {
-	Filter string `query:"filter" default:"#" jsonschema:"as in MQTT, # leaves out topics that begin with $"`
+	Filter string `query:"filter" default:"#" jsonschema:"a topic filter; as in MQTT, # does not match topics that begin with $"`
 	Scrolling
 	Payloads
 }
@@ -126,7 +126,7 @@ func (c *Cluster) expired(r *replica.Retained) bool {
 
 // TopicQuery asks for one level of the tree of retained topics.
 type TopicQuery struct {
-	Prefix string `query:"prefix" jsonschema:"the levels above, with their last slash; absent: the top"`
+	Prefix string `query:"prefix" jsonschema:"list the level below this topic prefix, which must end with a slash; absent: list the top level"`
 	Scrolling
 	Payloads
 }
@@ -141,10 +141,10 @@ func (q *TopicQuery) Check() error {
 
 // Branch is a node of the tree of retained topics.
 type Branch struct {
-	Name    string   `json:"name" jsonschema:"of its level, which may be empty"`
+	Name    string   `json:"name" jsonschema:"the last level of the topic, which may be empty"`
 	Topic   string   `json:"topic"`
-	Below   int      `json:"below" jsonschema:"retained messages on the levels below"`
-	Message *Message `json:"message,omitzero" jsonschema:"what is retained on the topic itself"`
+	Below   int      `json:"below" jsonschema:"how many retained messages there are below this topic"`
+	Message *Message `json:"message,omitzero" jsonschema:"the retained message of this topic itself, if any"`
 }
 
 // Topics returns a page of the branches below a prefix.
@@ -171,13 +171,14 @@ func (c *Cluster) Topics(ctx context.Context, q *TopicQuery) (Scroll[Branch], er
 	return page, err
 }
 
-// branch returns the branch that contains the given message, and the topic at which the search continues. The branch is nil if it is listed
-// already or has expired. A topic and the topics below it need not be adjacent in sorted order: "a b" is between "a" and "a/b".
+// branch returns the branch that contains the message first, and the topic at which the search continues. The branch is nil if it was
+// listed already, or has only an expired message. A topic and its subtopics need not be adjacent when sorted: "a b" is between "a" and
+// "a/b".
 func (c *Cluster) branch(m *replica.Machine, q *TopicQuery, first *replica.Retained) (_ *Branch, next string) {
 	name, _, below := strings.Cut(first.Message.Topic[len(q.Prefix):], "/")
 	b := &Branch{Name: name, Topic: q.Prefix + name, Below: m.RetainedBelow(q.Prefix + name)}
 	if below {
-		next = b.Topic + "0" // the character after the slash
+		next = b.Topic + "0" // "0" follows "/" in ASCII, so this skips all topics below b.Topic
 		if _, listed := retainedAt(m, b.Topic); listed {
 			return nil, next
 		}

@@ -12,20 +12,20 @@ import (
 
 // Subscription is a client's subscription.
 type Subscription struct {
-	Topic             string `json:"topic" jsonschema:"the filter; of a shared subscription with $share/ and the group"`
+	Topic             string `json:"topic" jsonschema:"the topic filter; for a shared subscription, including $share/ and the group"`
 	ClientID          string `json:"clientid"`
-	Node              int    `json:"node" jsonschema:"where the client is connected, or was last"`
+	Node              int    `json:"node" jsonschema:"the node that the client is connected to, or was last connected to"`
 	QoS               byte   `json:"qos"`
 	NoLocal           byte   `json:"nl" jsonschema:"No Local: 0 or 1"`
 	RetainAsPublished byte   `json:"rap" jsonschema:"Retain As Published: 0 or 1"`
 	ShareGroup        string `json:"share_group,omitzero"`
-	Lasting           bool   `json:"durable" jsonschema:"it belongs to a lasting session"`
+	Lasting           bool   `json:"durable" jsonschema:"the subscription belongs to a persistent session"`
 }
 
 // SubscriptionQuery filters subscriptions. They are sorted by filter and client id.
 type SubscriptionQuery struct {
-	MatchTopic string  `query:"match_topic" jsonschema:"those that match this topic: who gets it?"`
-	Topic      *string `query:"topic" jsonschema:"those with this very filter"`
+	MatchTopic string  `query:"match_topic" jsonschema:"list only the subscriptions whose filter matches this topic"`
+	Topic      *string `query:"topic" jsonschema:"list only the subscriptions with exactly this filter"`
 	ClientID   *string `query:"clientid"`
 	Node       *int    `query:"node" to:"255"`
 	QoS        *byte   `query:"qos" to:"2"`
@@ -36,7 +36,7 @@ type SubscriptionQuery struct {
 // Check validates the query.
 func (q SubscriptionQuery) Check() error {
 	if q.MatchTopic != "" && !topic.ValidName(q.MatchTopic) {
-		return errors.New("match_topic: want a topic without + and #; topic asks for a filter")
+		return errors.New("match_topic: want a topic without + and #; to search for a filter, use the parameter topic")
 	}
 	return q.check()
 }

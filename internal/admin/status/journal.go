@@ -17,8 +17,8 @@ const (
 	// be gone before its end is logged. So a problem that keeps coming and going makes only two log lines.
 	debounce = 10 * time.Second
 
-	// For each kind, logBurst new problems are logged at once, and then one every logEvery. An end is logged only if the beginning
-	// was.
+	// For each kind, up to logBurst new problems are logged at once, and after that one every logEvery. The end of a problem is logged only if
+	// its beginning was logged.
 	logBurst = maxSubjects + 1
 	logEvery = 30 * time.Second
 )
@@ -47,7 +47,7 @@ func (j *journal) update(problems []inspect.Problem, now time.Time) {
 		switch e := j.open[id]; {
 		case e != nil:
 			e.last, e.seen = p, now
-			// Log a growing loss again, at growing intervals, since the line with its final total may never be written.
+			// Log the problem again if more messages were lost, at growing intervals: the node may stop before it logs the final total.
 			if p.Lost > e.lost && p.Severity != inspect.Info && now.Sub(e.logged) >= max(debounce, e.logged.Sub(e.began)) {
 				j.write(e, now)
 			}
@@ -89,7 +89,7 @@ func logFields(p *inspect.Problem, last zap.Field) []zap.Field {
 var ownerName = regexp.MustCompile(`\b(client|user) "((?:[^"\\]|\\.)*)`)
 
 // hideTokens masks client ids and user names that look like access tokens. It must guess, since only the node that the client logged in to
-// knows whether they are secret.
+// knows whether a name is a secret.
 func hideTokens(text string) string {
 	return ownerName.ReplaceAllStringFunc(text, func(match string) string {
 		kind, name, _ := strings.Cut(match, `"`)

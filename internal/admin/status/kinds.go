@@ -18,13 +18,13 @@ type kind struct {
 	severity inspect.Severity
 	title    string // the message of its log lines
 	remedy   string
-	cluster  bool          // several nodes report the same problem
+	cluster  bool          // the problem concerns the whole cluster, so the reports of several nodes are merged into one
 	after    time.Duration // how long the condition must hold to be a problem
 	brief    bool          // the condition is normal for a moment, as at a start, so it is logged only if it lasts
 	find     func(*check)  // nil if a node cannot find the problem in its own status
 }
 
-// kinds lists all kinds of problems. The overview, foxmq status and the log all use it, and tests compare the alert rules and
+// kinds lists all kinds of problems. The overview page, foxmq status and the log all use it, and tests compare the alert rules and
 // docs/problems.md with it. Problems of equal severity are shown in this order, which puts causes before their effects.
 var kinds = slices.Concat(diskKinds, nodeKinds, memberKinds, queueKinds, bridgeKinds, lossKinds(), clientKinds)
 
@@ -59,13 +59,13 @@ type check struct {
 	*Status
 	queues []replica.QueueView
 	now    time.Time
-	past   counters // nil if there is only this one status, and no earlier values
+	past   counters // earlier values of the counters; nil if only this one status is known
 
 	found []inspect.Problem
 
 	kind    *kind // the kind that is being checked
-	first   int   // where its problems begin in found
-	unnamed int   // how many of its problems exceed maxSubjects
+	first   int   // the index in found of this kind's first problem
+	unnamed int   // how many problems of this kind were left out because of maxSubjects
 }
 
 // maxSubjects is how many problems of one kind a node lists. One more entry says how many are left out.
@@ -121,7 +121,7 @@ func (l *check) reportGrowth(subject string, value, tolerated uint64, text strin
 	l.report(n > tolerated, subject, "%s: %d%s", text, n, span)
 }
 
-// nearLimit is the use of a limit, in per cent, from which it is a problem.
+// nearLimit is the percentage of a limit at which its use becomes a problem.
 const nearLimit = 80
 
 // percent returns how much of a limit is used, or 0 if there is no limit.

@@ -67,7 +67,7 @@ var memberKinds = []kind{{
 	name: "declared_dead", alert: "FoxMQNodeDeclaredDead", severity: inspect.Info, cluster: true,
 	title: "a member was declared dead", remedy: "if it was not down, find out why it hung or was cut off",
 	find: func(l *check) {
-		if l.Node.State == "starting" { // the counts of deaths grow while the node replays old ones from its disk
+		if l.Node.State == "starting" { // the counts of members declared dead also grow while the node replays its log
 			return
 		}
 		for _, p := range append([]node.PeerStatus{{Member: l.Member, Deaths: l.Node.Deaths}}, l.Node.Peers...) {
@@ -77,7 +77,7 @@ var memberKinds = []kind{{
 	},
 }, {
 	name: "strangers", alert: "FoxMQStrangersAtClusterPort", severity: inspect.Info,
-	title: "strangers try the cluster's port", remedy: "a firewall keeps them out",
+	title: "strangers try the cluster's port", remedy: "block them with a firewall",
 	find: func(l *check) {
 		if g := l.Gossip; g != nil {
 			l.reportGrowth("", g.Strangers+g.TurnedAway, 0, "attempts to connect at the cluster's port were refused")
@@ -88,7 +88,7 @@ var memberKinds = []kind{{
 // member returns the text that names a member in reports of problems.
 func member(number int) string { return "member " + strconv.Itoa(number) }
 
-// breaksRules reports whether a peer has ever forked (signed two conflicting events), or has lately sent what no correct node sends.
+// breaksRules reports whether a peer has ever forked (signed two conflicting events), or has recently sent malformed or forbidden messages.
 func (l *check) breaksRules(p *gossip.PeerStatus, seen *node.PeerStatus) bool {
 	return l.growth(member(p.Member)+" breaches", p.Malformed+p.Breaches+seen.BadSignatures) > 0 || seen.Forks > 0
 }
@@ -96,7 +96,7 @@ func (l *check) breaksRules(p *gossip.PeerStatus, seen *node.PeerStatus) bool {
 // throttledTooLong is how long this node must have rate-limited a peer before that is reported as a problem.
 const throttledTooLong = 10 * time.Second
 
-// offences describes a peer's protocol violations and rate limiting since this node's start, and how long it is still blocked.
+// offences describes a peer's protocol violations and rate limiting since this node's start, and for how much longer the peer is blocked.
 func offences(p *gossip.PeerStatus, seen *node.PeerStatus) string {
 	var all []string
 	for _, o := range []struct {

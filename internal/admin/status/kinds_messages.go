@@ -87,7 +87,7 @@ func eachBridge(find func(l *check, b *bridge.Status, subject string)) func(*che
 
 var bridgeKinds = []kind{{
 	name: "bridge_fails", alert: "FoxMQBridgeBehind", severity: inspect.Warning, cluster: true,
-	title: "a bridge fails or is behind", remedy: "check the other side",
+	title: "a bridge fails or is behind", remedy: "check the remote system",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		lag := time.Duration(b.LagSeconds) * time.Second
 		l.report(!b.Paused && b.Failing, subject, "%s fails: %s", subject, b.Problem)
@@ -101,19 +101,19 @@ var bridgeKinds = []kind{{
 	}),
 }, {
 	name: "bridge_unfit", alert: "FoxMQBridgeCannotRun", severity: inspect.Warning, brief: true,
-	title: "the node cannot take a bridge", remedy: "give the node what it lacks",
+	title: "the node cannot take a bridge", remedy: "fix the cause on this node; foxmq bridge list names it",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.Unfit, subject, "the node cannot take %s: %s", subject, b.Problem)
 	}),
 }, {
 	name: "bridge_half_full", alert: "FoxMQBridgeHalfFull", severity: inspect.Warning, cluster: true,
-	title: "a bridge's backlog is large", remedy: "bring the other side back, or raise the limit",
+	title: "a bridge's backlog is large", remedy: "restore the remote system, or raise the limit",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.Limit > 0 && b.Bytes > b.Limit/2, subject, "the backlog of %s takes %d %% of its limit", subject, percent(b.Bytes, b.Limit))
 	}),
 }, {
 	name: "bridge_refuses", alert: "FoxMQBridgeLoses", severity: inspect.Critical, cluster: true,
-	title: "a full bridge refuses publishers", remedy: "bring the other side back, or raise the limit",
+	title: "a full bridge refuses publishers", remedy: "restore the remote system, or raise the limit",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.Refusing, subject, "%s is at its limit, so publishers of its topics are refused", subject)
 	}),
@@ -121,11 +121,11 @@ var bridgeKinds = []kind{{
 	name: "bridge_set_aside", alert: "FoxMQBridgeRefused", severity: inspect.Warning, cluster: true,
 	title: "a bridge has set messages aside", remedy: "they are retained below $foxmq/refused/ for 7 days",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
-		l.report(b.DeadLetters > 0, subject, "%s has set aside messages that the other side refused: %d", subject, b.DeadLetters)
+		l.report(b.DeadLetters > 0, subject, "%s has set aside messages that the remote system refused: %d", subject, b.DeadLetters)
 	}),
 }}
 
-// toleratedHandshakes is how many connections may recently have ended before MQTT began. It allows one a second, for health checks.
+// toleratedHandshakes is how many connections may fail before MQTT begins, within recentWindow. It allows one a second, for health checks.
 const toleratedHandshakes = uint64(recentWindow / time.Second)
 
 var clientKinds = []kind{{
@@ -149,9 +149,9 @@ var clientKinds = []kind{{
 	title: "a limit of the node is reached", remedy: "see docs/limits.md",
 	find: func(l *check) {
 		l.reportGrowth("connections", l.Broker.RefusedConnections, 0, "connections were refused at --"+limitConnections)
-		l.reportGrowth("publishes", l.Broker.RefusedPublishes, 0, "publishes were refused with 0x97 for want of room")
+		l.reportGrowth("publishes", l.Broker.RefusedPublishes, 0, "publishes were refused with 0x97 because a limit was reached")
 		if l.QUIC != nil {
-			l.reportGrowth("QUIC", l.QUIC.Refused, 0, "QUIC connections were refused for want of room")
+			l.reportGrowth("QUIC", l.QUIC.Refused, 0, "QUIC connections were refused because a limit was reached")
 		}
 	},
 }, {
@@ -173,7 +173,7 @@ var clientKinds = []kind{{
 	name: "logins_refused", alert: "FoxMQLoginsThrottled", severity: inspect.Warning,
 	title: "too many logins wait", remedy: "find out whether passwords are guessed, or very many clients log in at once",
 	find: func(l *check) {
-		l.reportGrowth("", l.Users.Refused, 0, "logins were refused unseen because too many waited")
+		l.reportGrowth("", l.Users.Refused, 0, "logins were refused without a password check because too many were waiting")
 	},
 }, {
 	name: "logins_slowed", alert: "FoxMQLoginsThrottled", severity: inspect.Info, // only Info: anybody can cause it, and it does no harm
@@ -183,7 +183,7 @@ var clientKinds = []kind{{
 	},
 }, {
 	name: "handshakes_fail", alert: "FoxMQHandshakesFail", severity: inspect.Warning,
-	title: "many connections end before MQTT begins", remedy: "check the certificate and --trusted-proxies; probes count too",
+	title: "many connections end before MQTT begins", remedy: "check the certificate and --trusted-proxies; health checks and port scans count too",
 	find: func(l *check) {
 		l.reportGrowth("TLS", l.Doors.TLS.Failed, toleratedHandshakes, "TLS handshakes have failed")
 		l.reportGrowth("PROXY", l.Doors.Proxy.Refused, toleratedHandshakes, "connections were refused for their PROXY header")
@@ -199,14 +199,14 @@ var clientKinds = []kind{{
 	},
 }}
 
-// lossMetrics are the metrics of each reason to drop a message. The label "reason" has its name.
+// lossMetrics are the metrics that are exported for each reason to drop a message. The label "reason" has the reason's name.
 var lossMetrics = []metric{
-	{"Count", "lost_messages_total", "Acknowledged messages that were dropped. All nodes count most of them: take the maximum, not the sum."},
-	{"Last", "lost_message_timestamp_seconds", "When the last of them was dropped; 0 if none was."},
+	{"Count", "lost_messages_total", "Acknowledged messages that were dropped. Most losses are counted on every node: take the maximum, not the sum."},
+	{"Last", "lost_message_timestamp_seconds", "When an acknowledged message was last dropped for this reason; 0 if none was."},
 }
 
 // lossKinds returns a kind of problem for each reason to drop an acknowledged message. The kind's name begins with dropped_ for an unwanted
-// loss, and with discarded_ for an intended one, such as an expiry. If the reason is a refusal, the name has no prefix.
+// loss, and with discarded_ for an intended one, such as an expiry. If a client's request was refused instead, the name has no prefix.
 func lossKinds() (all []kind) {
 	for _, reason := range loss.Reasons() {
 		d := reason.Describe()

@@ -35,7 +35,7 @@ var diskKinds = []kind{{
 	},
 }, {
 	name: "disk_nearly_full", alert: "FoxMQDiskNearlyFull", severity: inspect.Warning, after: time.Minute,
-	title: "the disk is nearly full", remedy: "make room: a node that cannot write takes no part",
+	title: "the disk is nearly full", remedy: "free some space: a node that cannot write takes no part in the cluster",
 	find: func(l *check) {
 		if l.Store != nil {
 			l.report(l.Store.DiskFree >= 0 && l.Store.DiskFree < lowDisk, "", "only %d MiB are free on the disk", l.Store.DiskFree>>20)
@@ -47,13 +47,13 @@ var diskKinds = []kind{{
 	find: func(l *check) {
 		orders := l.growth("rounds", l.Node.Round) > 64
 		l.report(orders && l.Store != nil && l.now.Sub(l.Store.CheckpointTime) > recentWindow, "",
-			"the node orders but makes no checkpoints, so its log grows and a restart takes longer")
+			"the node orders messages but makes no checkpoints, so its log grows and a restart takes longer")
 	},
 }, {
 	name: "history_incomplete", alert: "FoxMQHistoryIncomplete", severity: inspect.Warning,
 	title: "history is given up", remedy: "check the disk; foxmq history show says what is left",
 	find: func(l *check) {
-		l.report(l.History.Low, "space", "history is given up early because the disk is nearly full")
+		l.report(l.History.Low, "space", "old history is deleted early because the disk is nearly full")
 		l.reportGrowth("segments", l.History.Lost, 0, "segments of the history were damaged, or the disk did not keep up with them")
 	},
 }}
@@ -101,7 +101,7 @@ var nodeKinds = []kind{{
 }, {
 	name: "order_stalled", alert: "FoxMQOrderStalled", severity: inspect.Critical, after: time.Minute,
 	title: "nothing is ordered", remedy: "see what the other nodes report",
-	find: func(l *check) { // each index counts as a new problem, so the minute starts again whenever the index advances
+	find: func(l *check) { // the subject is the index, so the one-minute delay starts again whenever the index advances
 		l.report(l.Node.PoolCount > 0, fmt.Sprint("index ", l.Node.Index), "transactions wait, and none is applied")
 	},
 }, {

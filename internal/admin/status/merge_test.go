@@ -39,8 +39,8 @@ func TestProblemsOfTheCluster(t *testing.T) {
 	}
 	want := []string{
 		"node 5: the node is not ready: disk: no space left",
-		"node 0: history is given up early because the disk is nearly full",
-		"node 2: history is given up early because the disk is nearly full",
+		"node 0: old history is deleted early because the disk is nearly full",
+		"node 2: old history is deleted early because the disk is nearly full",
 		"node 3: the node is not ready: it is behind the others",
 		"node 2: member 1 is not connected",
 		"node 2: member 6 did not answer: no answer within 3s",

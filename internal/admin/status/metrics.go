@@ -20,7 +20,7 @@ import (
 // metric exports one number of the status. A name that ends in _total is a counter, any other a gauge. A duration is exported in
 // seconds, a time in seconds since 1970 (0 for none), true as 1, and a histogram.Histogram as a histogram.
 type metric struct {
-	field string // the path of Go field names, in Status or in the struct that the table is for
+	field string // the dotted path of the Go field, within Status or within the struct that the metric's table describes
 	name  string // the metric's name without the prefix foxmq_
 	help  string
 }
@@ -44,7 +44,7 @@ func NewCollector(of func() Status) prometheus.Collector {
 	return &collector{
 		status: of,
 		build:  prometheus.NewDesc("foxmq_build_info", "Version of the program; always 1.", []string{"version"}, nil),
-		wrong:  prometheus.NewDesc("foxmq_problems", "Problems of this kind that the node reports; foxmq status names them.", []string{"kind"}, nil),
+		wrong:  prometheus.NewDesc("foxmq_problems", "Problems of this kind that the node reports; foxmq status describes them.", []string{"kind"}, nil),
 		fields: columns(reflect.TypeFor[Status](), metrics),
 		peers:  columns(reflect.TypeFor[gossip.PeerStatus](), peerMetrics, "peer"),
 		seen:   columns(reflect.TypeFor[node.PeerStatus](), nodePeerMetrics, "peer"),

@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// missingAfter is how long after its start a node without a quorum logs the missing members.
+// missingAfter is how long a node without a quorum waits after its start before it logs which members are missing.
 const missingAfter = 1500 * time.Millisecond
 
 // LogMissing logs once, soon after the node has read its disk, which members are missing for a quorum.

@@ -47,8 +47,8 @@ func (m *Monitor) Run(ctx context.Context) {
 		queues atomic.Int64 // the number of work queues
 	)
 	defer reader.Wait()
-	// The queues can only be read on the goroutine that applies transactions. Wait for it in a separate goroutine, so that other problems
-	// are still found if it is stuck.
+	// The queues can only be read on the goroutine that applies transactions. Read them from a separate goroutine, so that other problems are
+	// still found if that one is stuck.
 	reader.Go(func() {
 		repeat(ctx, func() time.Duration {
 			var views []replica.QueueView

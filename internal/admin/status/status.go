@@ -48,7 +48,7 @@ type Status struct {
 	Admin   admin.Stats         `json:"admin"`
 	History history.Stats       `json:"history"`
 	Memory  Memory              `json:"memory"`
-	Store   *Store              `json:"store,omitempty"` // nil: the node keeps nothing
+	Store   *Store              `json:"store,omitempty"` // nil: the node stores nothing on disk
 
 	Losses   []loss.Total      `json:"losses"` // acknowledged messages that were dropped, by reason
 	Limits   []inspect.Limit   `json:"limits"`
@@ -166,7 +166,7 @@ func (s *Status) use(name string) int {
 	return 0
 }
 
-// PeerView returns this node's view of a member, or zero if the status has none.
+// PeerView returns this node's view of a member, or the zero value if the status has no entry for that member.
 func (s *Status) PeerView(member int) node.PeerStatus {
 	if i := slices.IndexFunc(s.Node.Peers, func(p node.PeerStatus) bool { return p.Member == member }); i >= 0 {
 		return s.Node.Peers[i]
