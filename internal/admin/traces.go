@@ -14,9 +14,9 @@ func (s *Server) traceRoutes() []route {
 	return routesIf(s.cfg.Tracer != nil,
 		operation("GET /v1/traces", tokens.Viewer, "List the traces", s.listTraces),
 		operation("POST /v1/traces", tokens.Administrator, "Start a trace on all nodes", s.startTrace),
-		operation("GET /v1/traces/{name}", tokens.Viewer, "Show the way of each traced message", s.readTrace),
-		operation("PUT /v1/traces/{name}/stop", tokens.Administrator, "Stop a trace and keep what it has", s.stopTrace),
-		operation("DELETE /v1/traces/{name}", tokens.Administrator, "Stop a trace and forget it", s.deleteTrace),
+		operation("GET /v1/traces/{name}", tokens.Viewer, "Show the steps of each traced message", s.readTrace),
+		operation("PUT /v1/traces/{name}/stop", tokens.Administrator, "Stop a trace and keep its recorded messages", s.stopTrace),
+		operation("DELETE /v1/traces/{name}", tokens.Administrator, "Stop a trace and delete it", s.deleteTrace),
 		operation("GET /v1/graph", tokens.Viewer, "Show the recent hashgraph as this node sees it", s.showGraph),
 	)
 }
@@ -56,7 +56,7 @@ func (s *Server) deleteTrace(ctx context.Context, in *traceName) (none, error) {
 
 type graphQuery struct {
 	Limit int    `query:"limit" default:"300" from:"1" to:"2000" jsonschema:"how many events to show"`
-	Index uint64 `query:"index" jsonschema:"show the events around the one with this transaction, not the latest"`
+	Index uint64 `query:"index" jsonschema:"show the events around the one that carries the transaction with this stream index, instead of the latest events"`
 }
 
 func (s *Server) showGraph(ctx context.Context, in *graphQuery) (graph.Graph, error) {

@@ -34,30 +34,30 @@ type Users interface {
 
 // User is a user of the whole cluster in the JSON API.
 type User struct {
-	Name           string          `json:"name,omitzero" jsonschema:"or *, whose rules hold for those without their own"`
-	Password       string          `json:"password,omitzero" jsonschema:"only in requests; the node keeps its hash"`
-	Hash           string          `json:"hash,omitzero" jsonschema:"only in requests, instead of the password"`
-	GenerateSecret bool            `json:"generate-secret,omitzero" jsonschema:"only in requests, instead of the password: the node makes a secret, for a device"`
-	Secret         string          `json:"secret,omitzero" jsonschema:"only in the answer to generate-secret, and never again"`
-	Superuser      bool            `json:"is_superuser,omitzero" jsonschema:"may do everything"`
+	Name           string          `json:"name,omitzero" jsonschema:"the user name; the rules of the name * apply to users without rules of their own"`
+	Password       string          `json:"password,omitzero" jsonschema:"only in requests; the node stores only a hash of it"`
+	Hash           string          `json:"hash,omitzero" jsonschema:"only in requests: a password hash, instead of the password"`
+	GenerateSecret bool            `json:"generate-secret,omitzero" jsonschema:"only in requests, instead of the password: the node generates a random secret, meant for a device"`
+	Secret         string          `json:"secret,omitzero" jsonschema:"the generated secret; it appears only in the response to generate-secret, and cannot be read again"`
+	Superuser      bool            `json:"is_superuser,omitzero" jsonschema:"the user may do everything"`
 	ACL            json.RawMessage `json:"acl,omitempty" jsonschema:"the user's permissions: a list of rules with permission, action and topic"`
-	MaxConnections int             `json:"max-connections,omitzero" jsonschema:"on each node"`
+	MaxConnections int             `json:"max-connections,omitzero" jsonschema:"the most connections that the user may have on each node"`
 	PublishRate    int             `json:"publish-rate,omitzero" jsonschema:"messages a second"`
 	PublishBytes   int             `json:"publish-bytes,omitzero" jsonschema:"bytes a second"`
-	MayNothing     bool            `json:"may_nothing,omitzero" jsonschema:"only in answers: neither a rule nor the default allows anything"`
+	MayNothing     bool            `json:"may_nothing,omitzero" jsonschema:"only in responses: the user can do nothing, since neither its rules nor the default rules allow anything"`
 }
 
 // UserList is the answer to GET /v1/users.
 type UserList struct {
 	Users []User `json:"users"`
-	More  bool   `json:"more,omitzero" jsonschema:"there are users after the last one"`
+	More  bool   `json:"more,omitzero" jsonschema:"more users follow; pass the last name as the parameter after to get them"`
 	Index uint64 `json:"index" jsonschema:"the list has all changes up to this index of the stream"`
 }
 
 // Parameters of the routes. The size limit of a request body is enough for a user with about a thousand access rules.
 type (
 	usersQuery struct {
-		After string `query:"after" jsonschema:"go on after this name"`
+		After string `query:"after" jsonschema:"list only the users whose names sort after this one"`
 	}
 	userPath struct {
 		Name string `path:"name"`
@@ -73,9 +73,9 @@ type (
 
 func (s *Server) userRoutes() []route {
 	return routesIf(s.cfg.Users != nil,
-		operation("GET /v1/users", tokens.Viewer, "The users of the cluster with their permissions, by name", s.listUsers),
+		operation("GET /v1/users", tokens.Viewer, "The users of the cluster with their permissions, sorted by name", s.listUsers),
 		operation("POST /v1/users", tokens.Administrator, "Add a user", ordered(s.addUser)),
-		operation("PATCH /v1/users/{name...}", tokens.Administrator, "Change those fields of a user that the body has", ordered(s.changeUser)),
+		operation("PATCH /v1/users/{name...}", tokens.Administrator, "Change a user; fields that the body omits keep their values", ordered(s.changeUser)),
 		operation("DELETE /v1/users/{name...}", tokens.Administrator, "Remove a user, and close its connections", ordered(s.removeUser)),
 	)
 }
@@ -112,7 +112,7 @@ func (s *Server) removeUser(ctx context.Context, in *userPath) (none, error) {
 // May reports whether a client may publish or subscribe. An error means that this cannot be decided.
 type May func(ctx context.Context, q *Question) (Answer, error)
 
-// Question is what a client wants to do.
+// Question describes a publish or a subscription that a client wants to make.
 type Question struct {
 	User, Client string // an anonymous client's user is ""
 	Subscribe    bool   // false: publish
@@ -124,14 +124,14 @@ type Question struct {
 // Answer is the answer to GET /v1/may.
 type Answer struct {
 	May bool   `json:"may"`
-	Why string `json:"why" jsonschema:"the rule that says so"`
+	Why string `json:"why" jsonschema:"the rule or other reason that decides"`
 }
 
 type mayQuery struct {
 	Action string `query:"action" of:"publish,subscribe" jsonschema:"required"`
 	Topic  string `query:"topic" jsonschema:"required: a topic, or a filter to subscribe to"`
 	User   string `query:"user" jsonschema:"absent: an anonymous client"`
-	Client string `query:"client" jsonschema:"its client id"`
+	Client string `query:"client" jsonschema:"the client id"`
 	QoS    byte   `query:"qos" to:"2"`
 	Retain bool   `query:"retain"`
 }

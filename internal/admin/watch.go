@@ -25,7 +25,7 @@ const (
 type watchQuery struct {
 	Filter   string `query:"filter" default:"#"`
 	Retained bool   `query:"retained" jsonschema:"begin with the retained messages"`
-	Rate     int    `query:"rate" default:"100" from:"1" to:"100000" jsonschema:"messages a second; an event named skipped counts the others"`
+	Rate     int    `query:"rate" default:"100" from:"1" to:"100000" jsonschema:"the most messages sent each second; an event named skipped reports how many were left out"`
 	inspect.Payloads
 }
 
@@ -78,7 +78,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	return nil
 }
 
-// watchSecond sends the messages of one second. It first sends an SSE comment, which keeps proxies from closing the connection.
+// watchSecond sends messages for one second. It first sends a server-sent-events comment, which keeps proxies from closing the connection.
 func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscriber, q *watchQuery) error {
 	control := http.NewResponseController(w)
 	_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // fails for the web pages, which set their own deadline

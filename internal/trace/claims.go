@@ -10,10 +10,10 @@ import (
 const (
 	maxRecent   = 8192
 	claimEvery  = 100 * time.Millisecond
-	claimWithin = time.Second // timeout, so that a hanging node cannot delay other claims until the timelines have expired
+	claimWithin = time.Second // so that a hanging node cannot delay later claims until their timelines have expired
 )
 
-// claim asks a node to add its timelines of some messages to a trace.
+// claim asks another node to add its timelines (recorded steps) of some messages to a trace. It is sent by the node that selected them.
 type claim struct {
 	Name string `json:"name"`
 	Keys []key  `json:"keys"`
@@ -106,8 +106,8 @@ func (t *Tracer) timelineOf(k key) *Timeline {
 	return &Timeline{tracer: t, key: k}
 }
 
-// claimHere adds the timelines that another node has claimed to the trace. If Tracer.recent had no room for a message, only the steps
-// of its event are known.
+// claimHere handles a claim from another node: it adds this node's timelines of the named messages to the trace. If Tracer.recent had no
+// room for a message, only the steps of the hashgraph event that carried the message are known.
 func (t *Tracer) claimHere(_ context.Context, c *claim) (struct{}, error) {
 	for _, k := range c.Keys[:min(len(c.Keys), maxMessages)] {
 		carrier := t.graph.Carrier(k.Index)

@@ -38,9 +38,9 @@ type Tracer struct {
 	read  *rpc.Question[string, *report]
 	claim *rpc.Question[claim, struct{}]
 
-	active     atomic.Pointer[[]*recording] // recordings that run or stopped less than linger ago; nil if none
+	active     atomic.Pointer[[]*recording] // recordings that are running, or stopped less than linger ago; nil if none
 	recentFull atomic.Bool                  // the map recent has maxRecent entries
-	claimed    atomic.Uint64                // the highest stream position that a peer wants in a trace; may be ahead of this node
+	claimed    atomic.Uint64                // the highest stream index in any peer's claim; this node may not have applied it yet
 	serial     atomic.Uint32                // serial number of the last message that has no position in the stream
 
 	mu         sync.Mutex

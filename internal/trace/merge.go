@@ -43,7 +43,7 @@ func merge(reports []*report, within time.Duration) []Message {
 	return messages
 }
 
-// join combines several nodes' parts of one message. The node that took the earliest step provides the reference clock.
+// join combines several nodes' parts of one message. All times are converted to the clock of the node that took the earliest step.
 func join(id string, parts []part, c *clocks) Message {
 	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(a.Steps[0].Kind.rank()-b.Steps[0].Kind.rank(), a.of.node-b.of.node) })
 	m, reference := Message{ID: id, Index: parts[0].Key.Index}, parts[0].of
@@ -105,8 +105,8 @@ func flights(from, to *report) (list []flight) {
 	return list
 }
 
-// clocks estimates the offsets between the times in different reports. No event arrives before it has left, so the fastest
-// event in each direction bounds the offset from one side, as the two packets of NTP do. The events that order a message
+// clocks estimates the offsets between the times in different reports. No event arrives before it has left, so the fastest event in one
+// direction gives an upper bound on the offset, and the fastest in the other a lower bound, as in NTP. The events that order a message
 // provide such measurements at the right moment, without extra traffic.
 type clocks struct {
 	within  time.Duration // maximum time between the creation of any two reports
@@ -120,8 +120,8 @@ func (c *clocks) shift(r, reference *report, at time.Duration) (shift, uncertain
 	return (most + least) / 2, (most - least).Abs() / 2
 }
 
-// fastest returns the smallest apparent travel time of an event from one node to the other. It allows for the clocks' drift between each
-// event and the given time.
+// fastest returns the smallest difference between an event's arrival at one node and its departure from the other, each by that node's own
+// clock. It allows for the clocks' drift between each event and the given time.
 func (c *clocks) fastest(from, to *report, at time.Duration) time.Duration {
 	pair := [2]*report{from, to}
 	if _, known := c.flights[pair]; !known {

@@ -47,8 +47,8 @@ func (r *recording) stop() {
 	}
 }
 
-// keep adds a message's timeline that the trace selects, unless the trace is full, stopped or in its warm-up (see start.go). It reports
-// whether the trace has the timeline.
+// keep adds the timeline of a message that the trace selects, unless the trace is full, stopped or in its warm-up (see start.go). It
+// reports whether the trace has the timeline.
 func (r *recording) keep(w *Timeline) bool {
 	switch {
 	case r.ordered[w.key] != nil || r.unordered[w.key] != nil:
@@ -65,8 +65,8 @@ func (r *recording) keep(w *Timeline) bool {
 	return true
 }
 
-// add adds the timeline of an ordered message. Beyond the limit it drops the latest message. So all nodes end up with the same
-// messages, although they start at different positions in the stream.
+// add adds the timeline of an ordered message. Above MaxMessages it drops the message with the highest stream index. So all nodes end up
+// with the same messages, although they begin to record at different positions in the stream.
 func (r *recording) add(w *Timeline) {
 	r.ordered[w.key] = w
 	if len(r.ordered) > r.MaxMessages {

@@ -73,7 +73,7 @@ func (t *Tracer) copyOf(name string) (trace Trace, timelines []Timeline, found b
 	return r.describe(), timelines, true
 }
 
-// marksOf returns the steps that an event has taken on this node.
+// marksOf returns the steps that a hashgraph event has taken on this node. The index is that of the traced message.
 func (t *Tracer) marksOf(v *graph.Vertex, index uint64) []mark {
 	seen := mark{kind: Arrived, at: v.Seen, detail: fmt.Sprintf("in event %d of member %d", v.Seq, v.Creator)}
 	if v.Creator == t.members.Self() {

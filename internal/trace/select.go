@@ -22,14 +22,14 @@ type Publication struct {
 	Message  *replica.Message
 	From     Client
 	Index    uint64    // position in the ordered stream; 0 if it has none
-	Part     int       // how many messages the same transaction has published before it, such as wills
-	Timeline *Timeline // nil while the message is not followed
+	Part     int       // how many messages the same transaction has published before this one; several wills, for example
+	Timeline *Timeline // nil while the message's steps are not recorded
 }
 
-// key identifies an ordered message on all nodes. For a message that is not ordered, it is only valid on one node.
+// key identifies an ordered message on all nodes. The key of a message that is not ordered is only valid on the node that received it.
 type key struct {
 	Index uint64 `json:"index"`
-	Tag   uint32 `json:"tag"` // tells the messages of one index apart
+	Tag   uint32 `json:"tag"` // distinguishes the messages that have the same index
 }
 
 func (k key) compare(other key) int {
@@ -42,10 +42,10 @@ func (p *Publication) key() key {
 	return key{p.Index, crc32.ChecksumIEEE([]byte(p.Message.Topic)) + uint32(p.Part)}
 }
 
-// On reports whether the Tracer wants to see messages. A nil Tracer never does.
+// On reports whether a trace is active, so that the broker must report messages to the Tracer. It is false for a nil Tracer.
 func (t *Tracer) On() bool { return t != nil && t.active.Load() != nil }
 
-// Received is called for each PUBLISH. It returns the message's timeline, or nil if no trace can want it.
+// Received is called for each PUBLISH. It returns the message's timeline, or nil if no trace can need the message.
 func (t *Tracer) Received(m *replica.Message, from Client) *Timeline {
 	if !t.mayWant(m.Topic, from) {
 		return nil
@@ -56,7 +56,7 @@ func (t *Tracer) Received(m *replica.Message, from Client) *Timeline {
 	return p.Timeline
 }
 
-// Ordered is called for each message that has been applied. It sets p.Timeline if a trace may want the message.
+// Ordered is called for each message that has been applied. It sets p.Timeline if a trace may need the message.
 func (t *Tracer) Ordered(p *Publication) {
 	if p.Timeline != nil || p.Index <= t.claimed.Load() || t.mayWant(p.Message.Topic, p.From) {
 		t.offer(p, p.From)
@@ -133,12 +133,12 @@ func (t *Tracer) attachTimeline(p *Publication) {
 	case w == nil:
 		p.Timeline = t.timelineOf(p.key())
 		t.remember(p.Timeline)
-	case w.key.Index != p.Index: // this node received the message, which is ordered now
+	case w.key.Index != p.Index: // this node received the message from its publisher, and now it has been ordered
 		waiting := w.key
 		w.key = p.key()
 		t.remember(w)
 		for _, r := range t.recordings {
-			if r.ordered[w.key] != nil { // a faster node has already had the message added to this trace
+			if r.ordered[w.key] != nil { // another node's claim has already added the message to this trace
 				r.ordered[w.key] = w
 			} else if r.unordered[waiting] != nil && !r.keep(w) && len(r.ordered) < r.MaxMessages {
 				r.add(w) // the trace was stopped while the message waited to be ordered

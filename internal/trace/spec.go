@@ -65,7 +65,7 @@ func (s *Spec) network() netip.Prefix {
 
 func (s *Spec) showsPayloads() bool { return s.PayloadEncode == "text" || s.PayloadEncode == "hex" }
 
-// encode returns what the trace shows of a payload.
+// encode returns a payload as the trace shows it: cut to PayloadLimit, as text or hex, or "" if payloads are hidden.
 func (s *Spec) encode(payload []byte) string {
 	payload = payload[:min(len(payload), s.PayloadLimit)]
 	switch s.PayloadEncode {

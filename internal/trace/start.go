@@ -8,12 +8,12 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 )
 
-// A new trace first warms up: it follows messages but keeps none. Otherwise a busy cluster would fill it with messages that
-// were already in flight, whose first steps were not recorded.
+// A new trace first warms up: it records the steps of messages, but adds no message to the trace. Otherwise a busy cluster would fill it
+// with messages that were already in flight, whose first steps were not recorded.
 const (
 	drainTimeout = 2 * time.Second // how long each node waits for its pending transactions to be applied
 	drainPoll    = 20 * time.Millisecond
-	catchUp      = 250 * time.Millisecond // time for the other nodes to apply them too
+	catchUp      = 250 * time.Millisecond // time for the other nodes to apply those transactions too
 )
 
 // Start starts a trace on all nodes that answer, and returns after its warm-up.

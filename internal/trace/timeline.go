@@ -11,7 +11,7 @@ import (
 // Bounds on a Timeline.
 const (
 	maxReceivers = 10
-	maxEvents    = 4 // a message is put into a new event if its event came too late to be ordered
+	maxEvents    = 4 // a message can be in several events: if its event came too late to be ordered, it is put into a new one
 )
 
 // Timeline records the steps that one node has taken with a message. The methods of a nil Timeline do nothing.
@@ -28,12 +28,12 @@ type Timeline struct {
 	omitted   int
 }
 
-// mark is a step as it is recorded.
+// mark is a recorded step. A report converts it to a Step.
 type mark struct {
 	kind     Kind
 	at       time.Time
 	detail   string
-	delivery *Delivery // nil: the step is not for one receiver
+	delivery *Delivery // nil: the step does not concern a particular receiver
 }
 
 // Mark records a step on the publisher's node.

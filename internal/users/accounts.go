@@ -33,7 +33,7 @@ type accounts struct {
 	allowAnonymous bool
 	silentErrors   bool
 	hashes         map[string]*passwords.Hash // by name; the names in all fields are normalized
-	limits         map[string]Limits          // of users with limits
+	limits         map[string]Limits          // only for users that have limits
 	names          []string                   // keys of hashes, sorted
 	slow           []*passwords.Hash          // the hashes that are slow to check: all but those of random secrets from NewSecret
 }
@@ -90,7 +90,7 @@ func (a *accounts) add(spelled, hash string, limit limitKeys) (key string, err e
 	return "", nil
 }
 
-// Everyone is the entry in permissions.toml for all users without their own.
+// Everyone is the name in permissions.toml whose rules apply to all users without an entry of their own.
 const Everyone = "*"
 
 var errName = errors.New("a user name has 1 to 65535 bytes of UTF-8 without control characters, and is not *")
@@ -104,8 +104,8 @@ func CheckName(name string) error {
 	return nil
 }
 
-// CheckNewName checks a name that an operator has typed. Beyond CheckName it refuses surrounding spaces, which are usually pasted by
-// accident.
+// CheckNewName checks a name that an operator has typed. In addition to CheckName, it refuses surrounding spaces, which are usually pasted
+// by accident.
 func CheckNewName(name string) error {
 	if strings.TrimSpace(name) != name {
 		return fmt.Errorf("the user name %q has a space at its beginning or end", name)
@@ -120,7 +120,7 @@ type Limits struct {
 	PublishBytes int `json:"publish-bytes,omitempty"`   // bytes per second, over all connections
 }
 
-// limitKeys has the limits in a user's record.
+// limitKeys has the TOML keys that set limits in a user's table in users.toml.
 type limitKeys struct {
 	MaxConnections int64 `toml:"max-connections"`
 	PublishRate    int64 `toml:"publish-rate"`
@@ -146,5 +146,5 @@ func (k limitKeys) limits() (limits Limits, key string, err error) {
 	return limits, "", nil
 }
 
-// Normal returns the normalized form of a name. "ü" has two Unicode spellings, which look the same.
+// Normal returns a name in Unicode normal form NFC. A letter such as "ü" can be encoded in two ways, which look the same.
 func Normal(name string) string { return norm.NFC.String(name) }

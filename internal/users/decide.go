@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Rights answer what a client may do; see Rules for the methods. An anonymous client's user is "". The methods are called for every packet
-// and must not block.
+// Rights decides what a client may do; Rules documents the methods. An anonymous client's user is "". The methods are called for every
+// packet and must not block.
 type Rights interface {
 	MayPublish(user, client, topic string, qos byte, retain bool) bool
 	MayAddress(user, client, topic string, qos byte, retain bool) bool
@@ -58,7 +58,7 @@ func (l Live) MayAskReceipt(user, client, request string, qos byte) bool {
 	return l(user).MayAskReceipt(user, client, request, qos)
 }
 
-// Question is what a client wants to do.
+// Question describes a publish or a subscription that a client wants to make.
 type Question struct {
 	User, Client string // an anonymous client's user is ""
 	Subscribe    bool   // false: publish
@@ -74,7 +74,7 @@ type Question struct {
 	Plain bool
 }
 
-// Check returns what is wrong with the question.
+// Check returns an error if the question is invalid.
 func (q *Question) Check() error {
 	_, _, valid := topic.Parse(q.Topic)
 	switch {
@@ -102,7 +102,7 @@ func (q *Question) Joins() bool { return q.Subscribe && !q.Plain && topic.IsQueu
 // Verdict is the answer to a Question.
 type Verdict struct {
 	May    bool
-	Partly bool // the subscription is granted, but some of its topics are withheld
+	Partly bool // the subscription is granted, but messages on some of its topics will not be delivered
 
 	cause string // why the answer is no, if no rule is the reason
 	note  string // a remark for Explain
@@ -123,7 +123,7 @@ func (q *Question) Decide(r Rights) Verdict {
 	}
 	group, filter, _ := topic.Parse(q.Topic)
 	some, all := r.MayRead(q.User, q.Client, filter, q.QoS)
-	partly := some && !all && group == "" // not for a shared subscription, which would lose the messages that its member may not read
+	partly := some && !all && group == "" // not for shared subscriptions: a message that the client may not read would be lost to the group
 	v := Verdict{May: all || partly, Partly: partly}
 	if !q.Plain && topic.IsDirect(filter) {
 		v.note = "a direct message reaches its client without a subscription or a permission"
@@ -132,7 +132,7 @@ func (q *Question) Decide(r Rights) Verdict {
 }
 
 func (q *Question) decidePublish(r Rights) Verdict {
-	clears := q.Retain && q.Empty // clearing must work: the message may have been retained before $to/ and $queue/ became special
+	clears := q.Retain && q.Empty // a retained message from before $to/ and $queue/ became special must still be deletable
 	switch name := q.Topic; {
 	case !strings.HasPrefix(name, "$"): // most topics
 	case topic.IsSystem(name) && name != topic.BridgeState(q.Client):

@@ -73,7 +73,7 @@ func appendRecords(data []byte, added []Credential) []byte {
 	return data
 }
 
-// MayAdd returns the error with which Add would fail for what is in the file now.
+// MayAdd returns the error that Add would return for this name and the file's current content, without changing the file.
 func MayAdd(path, name string) error {
 	_, _, err := readForAdd(path, Credential{Name: name})
 	return err
@@ -95,7 +95,7 @@ func readForAdd(path string, added ...Credential) (data []byte, mode fs.FileMode
 	return data, mode, nil
 }
 
-// Replace makes these users the only ones in the file.
+// Replace overwrites the file, so that it contains only the given users.
 func Replace(path string, added ...Credential) error {
 	_, mode, err := readForEdit(path)
 	if err != nil {
@@ -118,7 +118,7 @@ func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {
 	return data, info.Mode().Perm(), nil
 }
 
-// replace validates the new content before writing it: a record cannot follow `users = { … }`, for example.
+// replace writes new content, after checking that it parses: in TOML an appended user table cannot follow `users = { … }`, for example.
 func replace(path string, data []byte, mode fs.FileMode) error {
 	if err := files.UsersLimit.Check(path, int64(len(data))); err != nil {
 		return fmt.Errorf("with the new record: %w", err)
@@ -183,8 +183,8 @@ func SetHash(path, name, text string) error {
 	return rewrite(path, name, change, func(a *accounts) { old, a.hashes[name] = a.hashes[name], h })
 }
 
-// rewrite applies change to the lines of a user's record. As a check, it applies effect to the parsed accounts, and writes the file only if
-// the changed text parses to the same accounts.
+// rewrite applies change to the lines of a user's record. The function effect makes the same change to the parsed accounts. As a check,
+// rewrite writes the file only if the changed text parses to those accounts.
 func rewrite(path, name string, change func(*document, lines), effect func(*accounts)) error {
 	data, mode, err := readForEdit(path)
 	if err != nil {
@@ -241,7 +241,7 @@ func recordsOf(name string, data []byte) (all []lines) {
 	return all
 }
 
-// cut removes the lines, and one of two surrounding empty lines.
+// cut removes the lines. If there is an empty line both before and after them, it removes one of those too.
 func (d *document) cut(l lines) {
 	from, to := l.first-1, l.last
 	if d.isEmpty(from-1) && d.isEmpty(to) {
@@ -254,7 +254,7 @@ func (d *document) cut(l lines) {
 	*d = slices.Delete(*d, from, to)
 }
 
-// isEmpty reports whether the line with that index is empty or missing. The last one may lack its line ending.
+// isEmpty reports whether the line with index i is blank or does not exist.
 func (d document) isEmpty(i int) bool {
 	return i < 0 || i >= len(d) || strings.TrimSpace(d[i]) == ""
 }

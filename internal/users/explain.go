@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Explain answers a question, and says why. The argument `name` returns the description of a rule, given its number in the list of
-// NewRules, from 1; 0 stands for the default.
+// Explain answers a question, and says why. The function name returns the description of a rule, given the rule's number in the list that
+// was passed to NewRules. Numbers begin at 1; 0 stands for the default.
 func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, why string) {
 	w := tracer{Rules: r}
 	v := q.Decide(&w)
@@ -73,7 +73,7 @@ func (w *tracer) MayAskReceipt(user, client, request string, qos byte) bool {
 	return w.Rules.MayAskReceipt(user, client, request, qos)
 }
 
-// Explain answers a question by permissions.toml, and names the line.
+// Explain answers a question according to permissions.toml, and names the line that decides.
 func (s *Store) Explain(q *Question) (may bool, why string) {
 	p := s.permissions.Load()
 	return p.of(q.User).Explain(q, func(line int) string {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Each failed login adds forgiveAfter to its address's penalty, which runs down in real time. Once the penalty exceeds grace, answers are
-// delayed, twice as long for each further failure.
+// Each failed login adds forgiveAfter to its address's penalty time, which shrinks again as time passes. Once the penalty exceeds grace,
+// the answers to failed logins are delayed, twice as long for each further failure.
 const (
 	forgiveAfter = time.Second
 	grace        = 10 * forgiveAfter
@@ -18,17 +18,17 @@ const (
 )
 
 // Limits on the waiting logins of one address, including delayed answers. The first applies while the address's answers are being delayed.
-// The second applies otherwise, and is large because a whole fleet may share an address.
+// The second applies otherwise, and is large because many devices may share an address.
 const (
 	maxWaitingSlowed     = 64
 	maxWaitingPerAddress = maxQueued
 )
 
-// A waiting login is refused unchecked if maxFailuresWhileWaiting logins of its address have failed meanwhile. An address that is not
-// slowed yet may fill the whole queue, and must not get that many guesses.
+// A waiting login is refused without a password check if maxFailuresWhileWaiting logins from its address have failed meanwhile. An address
+// whose answers are not delayed yet may fill the whole queue, and must not get that many guesses.
 const maxFailuresWhileWaiting = 1024
 
-// Limits over all addresses: how many are remembered for failures, and how many answers are delayed.
+// Limits for all addresses together: how many addresses with failed logins are remembered, and how many answers are delayed at a time.
 const (
 	maxOffenders = 1 << 16
 	maxHeld      = 4096
@@ -43,9 +43,9 @@ type failures struct {
 
 // offender is an address with failed logins. It is guarded by failures.mu.
 type offender struct {
-	forgiven time.Time // when its failures no longer count
+	forgiven time.Time // when its penalty will have run down to zero
 	held     int       // delayed answers
-	failed   int       // all its failures
+	failed   int       // the total number of its failed logins
 }
 
 // count returns how many logins from the address have failed, as far as that is remembered.
@@ -75,7 +75,7 @@ func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
 		return false
 	}
 	over := make(chan struct{})
-	time.AfterFunc(delay, func() { // also if ctx ends first: hanging up must not make room for the next guess
+	time.AfterFunc(delay, func() { // release only after the full delay, so that hanging up does not allow an earlier next guess
 		f.release(from)
 		close(over)
 	})
@@ -128,7 +128,7 @@ func (f *failures) release(from netip.Addr) {
 	f.from[from].held--
 }
 
-// makeRoom removes an address if the map is full. It prefers a forgiven one, and never removes one with delayed answers.
+// makeRoom removes an address if the map is full. It prefers one whose penalty has run out, and never removes one with delayed answers.
 func (f *failures) makeRoom(now time.Time) {
 	looked := 0
 	for addr, o := range f.from {

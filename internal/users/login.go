@@ -19,8 +19,8 @@ var (
 	ErrBusy  = errors.New("too many logins wait for their turn")
 )
 
-// authenticator checks passwords. A check is expensive on purpose, so checks wait for a share of the processors. Random secrets from
-// NewSecret and recent successful logins need no such check. So MQTT traffic continues when a thousand clients reconnect at once.
+// authenticator checks passwords. A check is expensive on purpose, so only some of the processors run checks, and MQTT traffic continues
+// when a thousand clients reconnect at once. Random secrets from NewSecret and recent successful logins need no expensive check.
 type authenticator struct {
 	queue      *loginQueue
 	processors *processors
@@ -28,7 +28,7 @@ type authenticator struct {
 	failures   failures
 	checks     sync.Map // the checks that wait or run: *sharedCheck by checkKey
 	seed       maphash.Seed
-	foreign    atomic.Pointer[passwords.Hash] // the last slow hash from outside users.toml, for use as a decoy
+	foreign    atomic.Pointer[passwords.Hash] // the latest slow hash from a source other than users.toml; see decoy
 	noSecret   *passwords.Hash                // the hash of a secret that nobody has
 	counters   struct {
 		checking                atomic.Int64
@@ -63,7 +63,7 @@ func (l *Login) Stands() bool {
 	return h != nil && h.Equal(l.hash)
 }
 
-// Leave is called when the connection ends. If the user soon logs in again, no check is needed.
+// Leave is called when the connection ends. It remembers the login, so that the password need not be hashed if the user soon returns.
 func (l *Login) Leave() {
 	if l.Stands() {
 		l.store.auth.successes.remember(l.digest)
@@ -80,10 +80,10 @@ func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
 	return a.slow[n/2%uint64(len(a.slow))]
 }
 
-// verify checks a password against a hash. For an unknown user, h is another user's hash or nil.
+// verify checks a password against the hash h. For an unknown user, known is false, and h is another user's hash or nil.
 //
-// A correct secret and a remembered login succeed at once. Every failure takes the same steps, whether the user has a secret, has a
-// password or does not exist: one quick check, and one slow check after waiting in the queue.
+// A correct generated secret (see NewSecret) and a remembered login succeed at once. Every failure takes the same steps, whether the user
+// has a secret, has a password or does not exist: one quick check, and one slow check after waiting in the queue.
 func (l *authenticator) verify(
 	ctx context.Context, a *accounts, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
 ) (loginDigest, error) {
@@ -121,7 +121,7 @@ func (l *authenticator) verify(
 	return p, nil
 }
 
-// fail delays the answer if the address has too many failures.
+// fail counts a failed login, waits if the address has too many failures, and returns ErrWrong.
 func (l *authenticator) fail(ctx context.Context, from netip.Addr) error {
 	l.counters.failed.Add(1)
 	if l.failures.slow(ctx, from) {
@@ -130,7 +130,7 @@ func (l *authenticator) fail(ctx context.Context, from netip.Addr) error {
 	return ErrWrong
 }
 
-// sharedCheck is the check of all simultaneous logins with one checkKey.
+// sharedCheck is one password check whose result is shared by all simultaneous logins with the same checkKey.
 type sharedCheck struct {
 	done           chan struct{} // closed when the other fields are set
 	checked, right bool
@@ -176,7 +176,7 @@ func (l *authenticator) check(ctx context.Context, from netip.Addr, p loginDiges
 		return false, err
 	}
 	defer l.queue.leave(from)
-	if l.successes.recall(p) { // checked meanwhile for another address
+	if l.successes.recall(p) { // the same login from another address has succeeded meanwhile
 		return true, nil
 	}
 	if l.failures.count(from)-failed >= maxFailuresWhileWaiting {

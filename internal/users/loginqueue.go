@@ -11,14 +11,14 @@ import (
 // maxQueued limits the waiting logins of all addresses together.
 const maxQueued = 8192
 
-// loginQueue schedules password checks. Each address has a line, and the lines are served round-robin, so many logins from one address
-// delay another address by only one check. A login needs a permit to run its check.
+// loginQueue schedules password checks. Each address has its own line of waiting logins, and the lines are served round-robin, so many
+// logins from one address delay another address by only one check. A login needs a permit to run its check.
 type loginQueue struct {
 	mu     sync.Mutex
-	free   int                  // free permits; negative while withdrawn spare permits are still in use; guarded by mu
+	free   int                  // free permits; negative if setSpare has removed permits that are still in use; guarded by mu
 	spare  int                  // permits that were added for otherwise idle processors; guarded by mu
 	queued int                  // logins that wait or have a permit; guarded by mu
-	lines  map[netip.Addr]*line // of the addresses of those logins; guarded by mu
+	lines  map[netip.Addr]*line // the line of each address that has such logins; guarded by mu
 	order  []*line              // lines with waiting logins, the next to be served first; guarded by mu
 }
 
@@ -109,7 +109,7 @@ func (r *loginQueue) grantPermits() {
 	}
 }
 
-// setSpare sets how many permits there are beyond those of newLoginQueue.
+// setSpare sets how many permits there are in addition to those given to newLoginQueue.
 func (r *loginQueue) setSpare(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -172,16 +172,16 @@ func (r *loginQueue) waiting() (n int) {
 	return n
 }
 
-// Each correct password adds one credit, and each wrong one takes several away. Spare processors are used once the credit reaches
-// spareCredit. So password guessing never gets them, but a fleet with a few misconfigured devices does.
+// Each correct password adds one credit, and each wrong one takes several away. Extra (spare) processors check passwords once the credit
+// reaches spareCredit. So password guessing never gets them, but a large number of devices does, even if a few have a wrong password.
 const (
 	spareCredit  = 8
 	maxCredit    = 16
 	wrongPenalty = 4
 )
 
-// processors decides how many password checks run at a time. They may always use half of the processors. The spare ones are added while the
-// passwords are correct and no other work waits.
+// processors decides how many password checks run at a time. Checks may always use half of the processors. The other, spare processors are
+// added while the passwords are correct and no other work waits.
 type processors struct {
 	always, spare int
 	waiting       func() int // returns how many goroutines wait for a processor

@@ -22,9 +22,9 @@ func FitsLevel(name string) bool {
 	return name != "" && name[0] != '$' && !strings.ContainsAny(name, "/+#")
 }
 
-// fill returns the filter with the names in place of its placeholders, whether they fit or not.
+// fill returns the filter with the names in place of its placeholders, even if the method fit would reject the names.
 func (n names) fill(filter string) string {
-	parts := strings.Split(filter, "%u") // so that a %c in the user name stays
+	parts := strings.Split(filter, "%u") // split first, so that a %c inside the user name is not replaced
 	for i, part := range parts {
 		parts[i] = strings.ReplaceAll(part, "%c", n.client)
 	}
@@ -34,7 +34,7 @@ func (n names) fill(filter string) string {
 // foreignPlaceholder begins a placeholder of other brokers, such as ${username}. Only package sources fills those in.
 const foreignPlaceholder = "${"
 
-// widenUnknown replaces each level that has a foreign placeholder by +, for a rule that denies. Taken literally, it would deny nothing.
+// widenUnknown replaces each level that has a foreign placeholder by +. It is used for deny rules, which would otherwise match nothing.
 func widenUnknown(filter string) string {
 	if !strings.Contains(filter, foreignPlaceholder) {
 		return filter
@@ -77,7 +77,7 @@ type levels struct {
 	level string // the current one
 	rest  string
 	more  bool // rest has further levels, possibly one empty level
-	depth int  // of the current level, from 0
+	depth int  // the index of the current level, from 0
 }
 
 func levelsOf(filter string) levels { return levels{rest: filter, more: true, depth: -1} }
@@ -98,7 +98,7 @@ func (l *levels) wildcardMatches(level string) bool {
 	return l.depth > 0 || !strings.HasPrefix(level, "$")
 }
 
-// covers reports whether the filter outer matches every topic that the filter inner matches. Both are valid, and n.fit(outer) holds.
+// covers reports whether the filter outer matches every topic that the filter inner matches. Both must be valid, and n.fit(outer) true.
 func (n names) covers(outer, inner string) bool {
 	o, i := levelsOf(outer), levelsOf(inner)
 	for o.next() {
@@ -116,14 +116,14 @@ func (n names) covers(outer, inner string) bool {
 			if !o.wildcardMatches(i.level) {
 				return false
 			}
-		case !n.matchesLevel(o.level, i.level): // a wildcard in inner is not a literal in outer
+		case !n.matchesLevel(o.level, i.level): // a literal level in outer does not cover a wildcard in inner
 			return false
 		}
 	}
 	return !i.next()
 }
 
-// overlaps reports whether some topic matches both filters. Both are valid, and n.fit(a) holds.
+// overlaps reports whether some topic matches both filters. Both must be valid, and n.fit(a) true.
 func (n names) overlaps(a, b string) bool {
 	la, lb := levelsOf(a), levelsOf(b)
 	for {

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// permissionsFile is the form of permissions.toml.
+// permissionsFile is the structure of permissions.toml.
 type permissionsFile struct {
 	Default     tomlfile.Located[string] `toml:"default"`
 	Permissions map[string]struct {
@@ -36,7 +36,7 @@ type permissions struct {
 	others *Rules // for users without an entry
 }
 
-// of returns the user's rules, or those of everyone else.
+// of returns the user's rules, or the rules for users without an entry.
 func (p *permissions) of(user string) *Rules {
 	if rules, ok := p.users[Normal(user)]; ok {
 		return rules
@@ -57,7 +57,7 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	p := &permissions{file: path, text: data, users: make(map[string]*Rules, len(f.Permissions)), others: &Rules{otherwise: otherwise}}
 	for _, user := range slices.Sorted(maps.Keys(f.Permissions)) {
 		name, entry, key := Normal(user), f.Permissions[user], "permissions."+user
-		if p.users[name] == nil { // a user with two Unicode spellings has the rules of both
+		if p.users[name] == nil { // two entries whose names differ only in Unicode normalization are merged
 			p.users[name] = &Rules{otherwise: otherwise}
 		}
 		rules := p.users[name]
@@ -84,7 +84,7 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 }
 
 // addTo adds the rules of an entry. An action that is neither allowed nor denied is denied, unless the entry sets `exact`, `qos` or
-// `retain`. With an error it returns the TOML key that is wrong.
+// `retain`. With an error it also returns the TOML key that is wrong.
 func (e *topicEntry) addTo(rules *Rules) (key string, err error) {
 	r := Rule{Filter: e.Filter.Value, Exact: e.Exact}
 	if e.QoS != nil {
@@ -141,7 +141,7 @@ func (m *errorList) add(key string, err error) {
 	m.errs = append(m.errs, &tomlfile.Error{File: m.path, Line: m.lines[key], Err: err})
 }
 
-// err returns all errors as one, by line, or nil.
+// err returns all errors joined into one, sorted by line, or nil.
 func (m *errorList) err() error {
 	slices.SortStableFunc(m.errs, func(a, b *tomlfile.Error) int { return a.Line - b.Line })
 	all := make([]error, len(m.errs))

@@ -15,9 +15,10 @@ func (r *Rules) MayJoin(user, client, queue, filter string, qos byte) (join, cre
 	return c.allow, create
 }
 
-// joining returns the check that decides whether the client may join the queue. A rule that denies the queue applies wherever it is in the
-// list. A rule that allows the queue makes the right to read its topics unnecessary, unless an earlier rule denies some of them. Such a
-// rule does not let the client create the queue with a filter of its own choice, which would be a way to read everything.
+// joining returns the check that decides whether the client may join the queue, and whether the client may also create it. A rule that
+// denies the queue applies even if earlier rules allow its topics. With a rule that allows the queue, the client needs no right to read the
+// queue's topics, unless an earlier rule denies some of them. Such a rule lets the client create the queue only if its PART begins with a
+// literal level: a free choice of the filter would be a way to read everything.
 func (r *Rules) joining(who names, queue, filter string, in cases) (decides *check, create bool) {
 	at, part := r.queueRule(who, queue, in, func(c *check, who names, part string) bool {
 		switch {
@@ -66,7 +67,7 @@ func (r *Rules) before(at int) *Rules {
 }
 
 // queueRule returns the index in r.subscribe and the PART of the first check that names the queue and that `fits` accepts, or -1. A dead
-// letter queue has the rules of its queue, unless a rule spells out its own name.
+// letter queue (NAME.dead) has the rules of its queue, unless a rule names NAME.dead itself.
 func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check, who names, part string) bool) (at int, part string) {
 	live := strings.TrimSuffix(queue, topic.DeadSuffix)
 	at = -1

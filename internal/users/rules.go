@@ -9,13 +9,13 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// Rule allows or denies something, whatever source a user comes from.
+// Rule allows or denies publishing or subscribing on some topics. All sources of users express permissions as Rules.
 type Rule struct {
 	Allow     bool   `json:"allow,omitzero"`
 	Publish   bool   `json:"publish,omitzero"`   // it applies to publishing
 	Subscribe bool   `json:"subscribe,omitzero"` // it applies to subscribing
-	Filter    string `json:"filter"`             // of the topics, in which %u and %c stand for the client's names
-	Exact     bool   `json:"exact,omitzero"`     // a/# means a subscription to a/#, not to a/b, and %u and %c are no placeholders
+	Filter    string `json:"filter"`             // the topics; %u stands for the user name, and %c for the client id
+	Exact     bool   `json:"exact,omitzero"`     // match literally: a/# matches a subscription to a/#, not to a/b; %u and %c are plain text
 
 	QoS        [3]bool `json:"qos,omitzero"`        // it applies only at these QoS; if none is set, at every QoS
 	Retained   bool    `json:"retained,omitzero"`   // only for publishes with RETAIN
@@ -36,19 +36,19 @@ func QoSList(list []int) (set [3]bool, err error) {
 	return set, err
 }
 
-// Rules are what a client may do: for each action, the first rule that matches decides. They are immutable.
+// Rules decide what a client may do: for each action, the first rule that matches decides. They are immutable.
 type Rules struct {
 	publish, subscribe []check
 	otherwise          check    // the default, which decides if no rule matches
 	oddFilters         []string // filters that seem to have unknown placeholders, as they were written
 }
 
-// check is what a Rule says about one action.
+// check is a Rule reduced to one action, either publishing or subscribing.
 type check struct {
 	filter string
 	allow  bool
-	exact  bool  // only a subscription to this very filter matches
-	plain  bool  // the filter has no placeholders, whatever it looks like
+	exact  bool  // only a subscription to exactly this filter matches
+	plain  bool  // %u and %c in the filter are literal text, not placeholders
 	cases  cases // the combinations of QoS and RETAIN to which it applies
 	origin int   // the rule's number in a list, or its line in a file
 }
@@ -69,8 +69,8 @@ func caseOf(qos byte, retain bool) cases {
 	return 1 << qos
 }
 
-// NewRules validates the rules. If `open` is true, what no rule matches is allowed. For a superuser, it is true and AddressAll is the only
-// rule.
+// NewRules validates a list of rules and returns them ready for use. If open is true, an action that no rule matches is allowed. For a
+// superuser, pass true, and AddressAll as the only rule.
 func NewRules(list []Rule, open bool) (*Rules, error) {
 	r := &Rules{otherwise: check{allow: open}}
 	for i := range list {
@@ -87,7 +87,7 @@ func (r *Rules) add(one *Rule, origin int) error {
 		return fmt.Errorf("%q is not a topic filter", one.Filter)
 	}
 	c := check{filter: one.Filter, allow: one.Allow, plain: one.Exact, cases: one.cases(), origin: origin}
-	c.exact = one.Exact && strings.ContainsAny(one.Filter, "+#") // without wildcards there is no difference
+	c.exact = one.Exact && strings.ContainsAny(one.Filter, "+#") // without wildcards, exact and normal matching are the same
 	if !one.Exact && seemsPlaceholder(one.Filter) {
 		r.oddFilters = append(r.oddFilters, one.Filter)
 	}
@@ -127,8 +127,8 @@ func (r *Rule) cases() cases {
 // verbatim is a pair of names that replaces %u and %c by themselves, so that a filter is matched literally.
 var verbatim = names{user: "%u", client: "%c"}
 
-// resolve returns the filter and the names to match it with, and whether the check applies to the client. If the client's names do not fit
-// (see names.fit), an allowing check does not apply, and a denying check uses the names anyway. So no name evades a denial.
+// resolve returns the filter and the names to match it with, and whether the check applies to the client. If the client's names are unsafe
+// in a filter (see names.fit), an allowing check does not apply, and a denying check uses the names anyway. So no name evades a denial.
 func (c *check) resolve(who names) (string, names, bool) {
 	switch {
 	case c.plain:
@@ -141,7 +141,7 @@ func (c *check) resolve(who names) (string, names, bool) {
 	return who.fill(c.filter), verbatim, true
 }
 
-// covers reports whether the filter matches all topics that another one matches, for a client with these names.
+// covers reports whether the check's filter matches all topics that the given filter matches, for a client with these names.
 func (c *check) covers(who names, filter string) bool {
 	own, who, applies := c.resolve(who)
 	return applies && who.covers(own, filter)
@@ -177,7 +177,7 @@ func (r *Rules) MayRead(user, client, filter string, qos byte) (some, all bool) 
 // reading returns the first check that allows some of the filter's topics, and the first that denies some; nil if there is none. The search
 // ends at the first rule that covers the whole filter.
 //
-// It does not subtract earlier rules from later ones. So it may return a check whose topics earlier rules have all decided otherwise.
+// The result is approximate: a check may be returned although earlier rules have already decided all of its topics the other way.
 func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *check) {
 	note := func(c *check) {
 		if c.allow && allowed == nil {
@@ -202,7 +202,7 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 	return allowed, denied
 }
 
-// MayReceive reports whether the client may be sent a message on the topic. It may if it could subscribe to the topic at any QoS.
+// MayReceive reports whether the client may be sent a message on the topic: whether it may subscribe to the topic with at least one QoS.
 func (r *Rules) MayReceive(user, client, topic string) bool {
 	who, left := names{user, client}, unretained
 	for i := range r.subscribe {
@@ -227,14 +227,14 @@ func (r *Rules) MayAddress(user, client, topic string, qos byte, retain bool) bo
 	return c.allow && c != &r.otherwise
 }
 
-// MayAskReceipt reports whether the client may request a receipt, by a topic below topic.ReceiptPrefix. Only a rule that begins with this
-// prefix can deny that; a rule for $SYS/# or the default cannot.
+// MayAskReceipt reports whether the client may request a receipt, which it does by subscribing below topic.ReceiptPrefix. Only a rule that
+// begins with this prefix can deny that; a rule for $SYS/# or the default cannot.
 func (r *Rules) MayAskReceipt(user, client, request string, qos byte) bool {
 	c := r.receiptRule(names{user, client}, request, caseOf(qos, false))
 	return c == nil || c.allow
 }
 
-// receiptRule returns the first check that names the receipt, or nil.
+// receiptRule returns the first check below topic.ReceiptPrefix that matches the request, or nil.
 func (r *Rules) receiptRule(who names, request string, in cases) *check {
 	request = normalizePosition(request)
 	for i := range r.subscribe {

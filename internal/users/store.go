@@ -1,7 +1,7 @@
 // Package users decides who may log in (users.toml) and what they may do (permissions.toml).
 //
-// Both files are reloaded when they change. If one is unreadable, invalid or missing, its last content stays in force,
-// since without permissions.toml everything is allowed.
+// Both files are reloaded when they change. If a file becomes unreadable, invalid or missing, its last content stays in force. Treating it
+// as absent would be unsafe, since without permissions.toml everything is allowed.
 //
 // # Concurrency
 //
@@ -34,7 +34,7 @@ type Config struct {
 
 // Store has the users and their permissions. Run reloads them.
 type Store struct {
-	Live // implements Rights by permissions.toml
+	Live // implements Rights according to permissions.toml
 
 	log         *zap.Logger
 	certified   bool
@@ -138,7 +138,7 @@ type Stats struct {
 	Checking int64  // passwords being checked now
 	Waiting  int64  // logins waiting now
 	Failed   uint64 // logins with a wrong user or password
-	Slowed   uint64 // of those, delayed because of many failures from the address
+	Slowed   uint64 // failed logins whose answer was delayed because of many failures from the address
 	Refused  uint64 // logins refused without a check, because too many were waiting or the wait was too long
 }
 
@@ -169,14 +169,14 @@ func (s *Store) AllowAnonymous() bool { return s.accounts.Load().allowAnonymous 
 // SilentConnectErrors reports whether refused connections are closed without an answer.
 func (s *Store) SilentConnectErrors() bool { return s.accounts.Load().silentErrors }
 
-// Files is what users.toml and permissions.toml have in force, without anything about passwords.
+// Files is the content of users.toml and permissions.toml that is in force, without password hashes.
 type Files struct {
 	Users       []string        `json:"users" jsonschema:"the names in users.toml"`
-	Anonymous   bool            `json:"allow-anonymous-login" jsonschema:"as users.toml has it"`
+	Anonymous   bool            `json:"allow-anonymous-login" jsonschema:"the value of this setting in users.toml"`
 	Permissions json.RawMessage `json:"permissions,omitempty" jsonschema:"the content of permissions.toml; absent: everything is allowed"`
 }
 
-// Files returns what is in force.
+// Files returns the content of both files that is in force.
 func (s *Store) Files() Files {
 	a := s.accounts.Load()
 	files := Files{Users: append([]string{}, a.names...), Anonymous: a.allowAnonymous}

@@ -11,7 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// How long and how many successful logins are remembered after their last use.
+// How long a successful login is remembered after its last use, and how many logins are remembered.
 const (
 	rememberFor   = 10 * time.Minute
 	maxRemembered = 1 << 17
@@ -49,7 +49,7 @@ func (s *successes) digest(user string, h *passwords.Hash, password []byte) (p l
 	return p
 }
 
-// recall reports whether the login is remembered, and if so restarts its time.
+// recall reports whether the login is remembered, and if so extends its expiry.
 func (s *successes) recall(p loginDigest) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +62,7 @@ func (s *successes) recall(p loginDigest) bool {
 	return true
 }
 
-// remember adds a login. If the map is full, it removes one, preferably an expired one.
+// remember adds a login. If the map is full, it removes another login, preferably an expired one.
 func (s *successes) remember(p loginDigest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -72,12 +72,12 @@ func (p *permissions) unknownUsers(a *accounts) (unknown []string) {
 // unknownEscape matches % followed by a letter other than those of the placeholders %u and %c.
 var unknownEscape = regexp.MustCompile(`%[abd-tv-zA-Z]`)
 
-// seemsPlaceholder reports whether a filter has something that looks like a placeholder but is none.
+// seemsPlaceholder reports whether a filter contains something that looks like a placeholder, but is not a supported one.
 func seemsPlaceholder(filter string) bool {
 	return strings.Contains(filter, foreignPlaceholder) || unknownEscape.MatchString(filter)
 }
 
-// unknownPlaceholders returns the filters with such placeholders, sorted.
+// unknownPlaceholders returns the filters that seem to contain unsupported placeholders, sorted.
 func (p *permissions) unknownPlaceholders() (filters []string) {
 	for _, rules := range p.users {
 		filters = append(filters, rules.oddFilters...)

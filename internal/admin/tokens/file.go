@@ -29,7 +29,7 @@ func (e entry) check(name string) error {
 	case !validName.MatchString(name):
 		return fmt.Errorf("name %.80q: want 1 to 64 letters, digits and _ . @ -", name)
 	case name == Owner.Name:
-		return fmt.Errorf("the name %s is that of the node's own token: choose another", name)
+		return fmt.Errorf("the name %s is reserved for the node's own token: choose another", name)
 	case !validHash.MatchString(e.SHA256):
 		return errors.New("sha256: want the token's hash in 64 hexadecimal digits, as foxmq token add writes it")
 	}
@@ -78,7 +78,7 @@ func write(path string, entries map[string]entry) error {
 	return files.Write(files.File{Path: path, Data: text, Mode: 0o600})
 }
 
-// List returns the holders of the tokens in a file, sorted by name.
+// List returns the names and roles of the tokens in a file, sorted by name.
 func List(path string) (all []Caller, err error) {
 	entries, err := read(path)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {

@@ -19,7 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Role is what the holder of a token may do.
+// Role determines what the holder of a token may do.
 type Role string
 
 // The roles.
@@ -39,7 +39,7 @@ func (r Role) Check() error {
 
 // Caller is the holder of a token.
 type Caller struct {
-	Name string `json:"name" jsonschema:"the token's name, as the log has it"`
+	Name string `json:"name" jsonschema:"the token's name, as it appears in the log"`
 	Role Role   `json:"role" jsonschema:"administrator, viewer or publisher"`
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 )
 
-// link returns a path with a query built from pairs of name and value. If a name repeats, its last value counts. Empty values are left
-// out. Client ids and topics are passed in queries, because browsers rewrite ".." in a path and line ends in a form field.
+// link returns a path with a query built from pairs of name and value. If a name repeats, its last value counts. Empty values are left out.
+// Client ids and topics are passed in queries, because browsers would change ".." in a path, and line breaks in a form field.
 func link(path string, pairs ...any) string {
 	query := url.Values{}
 	for i := 0; i+1 < len(pairs); i += 2 {

@@ -14,7 +14,7 @@ const plotWidth, plotHeight = 1000, 1000
 // pointsPerMinute is how many points /v1/history returns for each minute.
 const pointsPerMinute = 30
 
-// series holds the values of one line, oldest first. NaN is a gap.
+// series holds the values of one line of a chart, oldest first. NaN is a gap.
 type series struct {
 	name   string
 	colour int

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 )
 
-// The use of a limit, in per cent, from which its meter shows a warning or an alarm.
+// A meter shows a warning once nearLimit per cent of its limit are used, and an alarm from atLimit per cent on.
 const nearLimit, atLimit = 80, 95
 
 // cluster combines this node's view of the members with their own reports.
@@ -95,7 +95,7 @@ func meters(n *inspect.Node, replicated bool) (all []meter) {
 	return all
 }
 
-// Fullest returns the four limits that are nearest to being reached, each from the node with the highest use.
+// Fullest returns the four limits that are nearest to being reached. For each limit it takes the node with the highest use.
 func (c *cluster) Fullest() (fullest []meter) {
 	const shown = 4
 	all := slices.Clone(c.Meters)

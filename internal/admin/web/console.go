@@ -31,7 +31,7 @@ func publish(v *visit) (next, outcome string, err error) {
 	return "/console", fmt.Sprintf("Ordered at index %s, %s.", count(done.Index), clock(done.Time)), err
 }
 
-// watch sends the messages of a filter as server-sent events, until the request or the session ends.
+// watch sends the messages that match a filter as server-sent events, until the request or the login session ends.
 func (s *site) watch(v *visit) {
 	v.w.Header().Set("Content-Type", "text/event-stream")
 	v.w.Header().Set("X-Accel-Buffering", "no") // tells nginx not to buffer the events
@@ -49,7 +49,7 @@ type feed struct {
 	visit *visit
 }
 
-// FlushError is called through an http.ResponseController, between events.
+// FlushError forwards the buffered events to the browser. The API calls it through an http.ResponseController, only between events.
 func (f *feed) FlushError() error {
 	if session, _ := f.site.identify(f.visit.r); session == nil {
 		return errors.New("the session has ended")

@@ -32,7 +32,7 @@ func count(number any) string {
 	return s
 }
 
-// plural counts things: 1 client, 2 clients.
+// plural formats a count with its noun: 1 client, 2 clients.
 func plural(number any, noun string) string {
 	if float(number) != 1 {
 		noun += "s"
@@ -40,7 +40,7 @@ func plural(number any, noun string) string {
 	return count(number) + " " + noun
 }
 
-// scaled formats a number with three digits, in the smallest unit in which three are enough.
+// scaled formats a number with three significant digits, in the smallest unit in which it is below 1000. Each unit is step times the last.
 func scaled(f, step float64, units ...string) string {
 	for math.Abs(f) >= 999.5 && len(units) > 1 {
 		f, units = f/step, units[1:]

@@ -29,7 +29,7 @@ func cookieName(r *http.Request) string {
 func setCookie(w http.ResponseWriter, r *http.Request, value string, seconds int) {
 	http.SetCookie(w, &http.Cookie{
 		Name: cookieName(r), Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteStrictMode,
-		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"), // a proxy may have ended the TLS
+		Secure: r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https:"), // a proxy in front of the node may terminate TLS
 	})
 }
 
@@ -119,7 +119,7 @@ type session struct {
 	key     [sha256.Size]byte // hash of the cookie, so that comparing it leaks nothing through timing
 	token   string            // checked again for each request, since it may be revoked
 	ends    time.Time
-	outcome atomic.Pointer[string] // the result of the last form, until a page has shown it
+	outcome atomic.Pointer[string] // the confirmation of the last submitted form, until a page has shown it
 }
 
 // open begins a session and returns its cookie's value.

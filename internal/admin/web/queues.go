@@ -37,7 +37,7 @@ func queues(v *visit) (any, error) {
 func setQueue(v *visit) (next, outcome string, err error) {
 	form := v.r.PostForm
 	settings := admin.QueueSettings{Filter: form.Get("filter"), AtLimit: form.Get("at_limit")}
-	most, err := strconv.ParseUint(cmp.Or(form.Get("max_messages"), "0"), 10, 32) // 0 keeps the present value
+	most, err := strconv.ParseUint(cmp.Or(form.Get("max_messages"), "0"), 10, 32) // 0 keeps the current value
 	if err != nil {
 		return "", "", badForm("max_messages: want a whole number")
 	}

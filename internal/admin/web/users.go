@@ -54,7 +54,7 @@ func removeUser(v *visit) (next, outcome string, err error) {
 	return "/users", "Removed the user " + short(name) + ".", v.call(http.MethodDelete, "/v1/users/"+segment(name), nil, nil)
 }
 
-// account is a row of the quotas page: what one user, operator or bridge holds of the shared resources.
+// account is a row of the quotas page: the use of the shared resources by one user, operator or bridge.
 type account struct {
 	admin.Account
 	Pools []holding

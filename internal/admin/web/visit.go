@@ -22,7 +22,7 @@ const (
 )
 
 const (
-	readRate = 50 << 10 // bytes a second that an open page reads from the API; a large page is refreshed less often
+	readRate = 50 << 10 // bytes a second that an open page may read from the API; large pages are refreshed less often to stay below it
 	maxForm  = 4 << 20  // bytes
 	pageRows = 25
 )
@@ -70,7 +70,7 @@ func (v *visit) Unready() string {
 	return reason
 }
 
-// Outcome returns the confirmation of the last submitted form, only once. An automatic refresh, which may come from another tab, gets nil.
+// Outcome returns the confirmation of the last submitted form, and clears it. An automatic refresh gets nil: it may come from another tab.
 func (v *visit) Outcome() *string {
 	if v.r.Header.Get("Foxmq-Refresh") != "" {
 		return nil
@@ -135,7 +135,7 @@ func (p page) serve(v *visit) {
 		v.Every = max(v.Every, v.read.Load()/readRate)
 	}
 	status := v.setError(err)
-	if status > http.StatusBadRequest || err != nil && data == nil { // after a mistyped filter, show the page with its form
+	if status > http.StatusBadRequest || err != nil && data == nil { // a bad request, such as a mistyped filter, keeps the page and its form
 		p.template = "failure"
 	}
 	v.show(status, p.template)

@@ -29,7 +29,7 @@ var files embed.FS
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
-// API is what the pages need of an [admin.Server].
+// API is the part of an [admin.Server] that the pages use.
 type API interface {
 	Identify(token string) (admin.Caller, bool)
 	As(admin.Caller) http.Handler

@@ -21,7 +21,7 @@ const (
 // Errors of Look.
 var (
 	ErrNotRunning  = errors.New("the node is starting or cannot write its log; see /status")
-	ErrNotRecorded = errors.New("no recorded event has this index; only the latest are kept, and only while somebody looks or traces")
+	ErrNotRecorded = errors.New("no recorded event has this index; only the latest are kept, and only while the graph is viewed or a trace runs")
 )
 
 // Watch keeps the recorder on for a while. The returned channel is closed when recording has begun.

@@ -23,7 +23,7 @@ const (
 // Concurrency: the node's loop calls Seen and Record, and its applier calls Applying and Applied. The other methods are safe
 // for use by many goroutines, and hold the lock only to copy.
 type Recorder struct {
-	wake func() // makes the loop call Record
+	wake func() // makes the node's loop call Record
 	on   atomic.Bool
 
 	mu        sync.Mutex
@@ -48,8 +48,8 @@ type recording struct {
 // NewRecorder returns the recorder of a member. It calls the function wake when it needs the node's loop to call Record.
 func NewRecorder(self int, wake func()) *Recorder { return &Recorder{self: self, wake: wake} }
 
-// SetMembers starts the graph of a new member list. The argument members has the member number of each slot. Sequence numbers
-// restart with a new list, so the recorded events are dropped.
+// SetMembers starts the graph of a new member list. The argument members has the member number for each slot (index in the list). Sequence
+// numbers restart with a new list, so the recorded events are dropped.
 func (r *Recorder) SetMembers(self int, members []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -80,8 +80,8 @@ func (r *Recorder) Seen(events ...*event.Event) {
 	})
 }
 
-// Record records the events that the engine has inserted and the rounds that it has decided. It must be called after the
-// events were written to the log and before own events are sent.
+// Record records the events that the engine has inserted and the rounds that it has decided. It must be called after the events were
+// written to the log, and before this node's own events are sent.
 func (r *Recorder) Record(engine *consensus.Engine, inserted []*event.Event, decided []consensus.Round) {
 	r.ifOn(func(now time.Time) {
 		if r.pending == 0 {
@@ -175,9 +175,9 @@ func (r *Recorder) findRounds(engine *consensus.Engine, some []*Vertex) {
 	r.open = slices.DeleteFunc(r.open[max(0, len(r.open)-keptEvents):], func(v *Vertex) bool { return v.Round < r.pending })
 }
 
-// inheritRound estimates the round of an event that arrived when its round was already being decided, so that the engine has none for it.
-// It uses the highest round of its parents. That is one too low if the event was its creator's first of a new round, and was not elected as
-// one of the events that decide that round's order (its judges).
+// inheritRound estimates the round of an event that arrived when its round was already being decided, so that the engine has no round for
+// it. It uses the highest round of the event's parents. That is one too low if the event was its creator's first of a new round. If such an
+// event is elected to decide the round's order (as a judge), decide sets the right round.
 func (r *Recorder) inheritRound(v *Vertex) {
 	for _, claim := range v.parents {
 		if parent := r.byID[claim.ID]; parent != nil {

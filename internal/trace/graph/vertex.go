@@ -11,20 +11,20 @@ import (
 // vertex and to no payload, so keeping it costs little memory.
 type Vertex struct {
 	Event
-	Sent    time.Time  // only for own events: when it was written to the log and about to be sent
+	Sent    time.Time  // only for this node's events: when the event had been logged and was about to be sent
 	Applied time.Time  // when its first transaction was applied
-	Around  []Sighting // send and arrival times of the latest events when this one was ordered
+	Around  []Sighting // when the latest events left or reached this node, as of when this event was ordered
 
 	id      event.ID
 	parents []event.Parent
 	numbers numbers
 }
 
-// numbers maps a creator's slot to its member number. If it is nil, each slot equals its member number.
+// numbers maps a creator's slot (its index in the member list) to its member number. If it is nil, each slot equals its member number.
 type numbers []int
 
 func (n numbers) of(slot int) int {
-	if slot < len(n) { // a faulty member may claim any parent
+	if slot < len(n) { // a faulty member may name a parent with any slot
 		return n[slot]
 	}
 	return slot
@@ -58,11 +58,11 @@ func (v *Vertex) addMessages(results []replica.Result) {
 	}
 }
 
-// Sighting records when an own event left this node, or another member's event arrived. No event arrives before it has left,
-// so the sightings of two nodes bound the offset between their clocks.
+// Sighting records when one of this node's events left it, or another member's event arrived. No event arrives before it has left, so the
+// sightings of two nodes bound the offset between their clocks.
 type Sighting struct {
 	Ref
-	Before time.Duration // how long before the list was made
+	Before time.Duration // how long before the list of sightings was made the event left or arrived
 }
 
 // sightings returns the sightings of the latest events and of the judges, the events that consensus has elected to decide a round's order.

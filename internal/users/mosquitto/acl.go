@@ -13,7 +13,7 @@ import (
 type acl struct {
 	anonymous rights
 	users     map[string]*rights
-	patterns  rights // of all clients, with %c and %u
+	patterns  rights // the pattern lines, which apply to all clients and may contain %c and %u
 }
 
 // rights are a group of topic or pattern lines. Denials are applied first, wherever they are in the file.
@@ -69,13 +69,13 @@ func parseACL(path string, data []byte) (*acl, error) {
 	return a, nil
 }
 
-// cutWord returns the first word of a text and what follows.
+// cutWord returns the first word of a text, and the rest of the text.
 func cutWord(s string) (word, rest string) {
 	word, rest, _ = strings.Cut(strings.TrimLeft(s, " "), " ")
 	return word, rest
 }
 
-// parseRule parses what follows topic or pattern. A single word is a topic that may be read and written.
+// parseRule parses the rest of a line after the word "topic" or "pattern". A single word is a topic that may be read and written.
 func parseRule(s string) (users.Rule, error) {
 	access, filter := cutWord(s)
 	if filter = strings.TrimSpace(filter); filter == "" {
@@ -91,8 +91,8 @@ func parseRule(s string) (users.Rule, error) {
 	return r, nil
 }
 
-// rules returns a client's rules, of which the first that matches decides; what none matches is denied. An anonymous client's user
-// is "". As in Mosquitto, the patterns come after the user's topics, so a pattern cannot deny what a topic allows.
+// rules returns a client's rules. The first rule that matches decides, and an action that no rule matches is denied. An anonymous client's
+// user is "". As in Mosquitto, the pattern lines come after the user's topic lines, so they cannot deny what a topic line allows.
 func (a *acl) rules(v Version, user, client string) []users.Rule {
 	own := &a.anonymous
 	if user != "" {
@@ -110,7 +110,7 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 			}
 			if literal(&filled) {
 				list = append(list, filled)
-			} else if !r.Allow && !topic.ValidFilter(filled.Filter) { // a name has made it too long, or too deep
+			} else if !r.Allow && !topic.ValidFilter(filled.Filter) { // filling in a name has made the filter too long or too deep
 				list = append(list, denyAll)
 			}
 		}
@@ -135,10 +135,10 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 	return list
 }
 
-// denyAll ends a list whose remaining rules cannot be applied safely. It denies all else, even if the configured default is to allow.
+// denyAll ends a list whose remaining rules cannot be applied safely. It denies everything else, even if the configured default is allow.
 var denyAll = users.Rule{Publish: true, Subscribe: true, Filter: "#"}
 
-// fillsWholeLevels reports whether each placeholder of a pattern is a whole level, and its name is one level.
+// fillsWholeLevels reports whether each placeholder of a pattern is a whole topic level, and is replaced by a name that is one level.
 func fillsWholeLevels(pattern, user, client string) bool {
 	for level := range strings.SplitSeq(pattern, "/") {
 		name, whole := map[string]string{"%u": user, "%c": client}[level]
@@ -161,8 +161,8 @@ func (a *acl) partial() string {
 	return ""
 }
 
-// literal prepares a rule whose placeholders have been filled in, and reports whether it can have an effect. If the filter still contains
-// %u or %c, users.Rule would take them for placeholders. Then a rule that allows is left out, and one that denies is widened.
+// literal prepares a rule whose placeholders have been filled in, and reports whether the rule should be kept. If the filter still contains
+// %u or %c, users.Rule would take them for placeholders. Then an allow rule is left out, and in a deny rule those levels become +.
 func literal(r *users.Rule) bool {
 	if hasPlaceholder(r.Filter) {
 		if r.Allow {

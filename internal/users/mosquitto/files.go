@@ -27,7 +27,7 @@ type Version string
 // The versions.
 const (
 	Version20 Version = "2.0" // replaces %u and %c anywhere
-	Version21 Version = "2.1" // replaces only whole levels, by names without a slash
+	Version21 Version = "2.1" // replaces %u and %c only where they are a whole level, and only by names without a slash
 )
 
 // Files are a password file and an ACL file. Each is read again when it has changed. If it cannot be read then, or is invalid,
@@ -86,7 +86,7 @@ func (f *Files) Refresh(force bool) (changed bool) {
 }
 
 // User returns a user's password hash. The result `listed` says that the file has the user, and `known` that the user's line is valid. If
-// known is false, h is nil or another user's hash, to check against so that timing does not reveal which users exist.
+// known is false, h is nil or another user's hash. The caller checks against it anyway, so that timing does not reveal which users exist.
 func (f *Files) User(name string) (h *passwords.Hash, listed, known bool) {
 	l := f.logins.Load()
 	if h, listed = l.hashes[name]; h != nil {
@@ -95,7 +95,7 @@ func (f *Files) User(name string) (h *passwords.Hash, listed, known bool) {
 	return l.decoy, listed, false
 }
 
-// Rules returns what a client may do, for users.NewRules: without an ACL file, everything. An anonymous client's user is "".
+// Rules returns a client's rules as arguments for users.NewRules. Without an ACL file they allow everything. The anonymous user is "".
 func (f *Files) Rules(user, client string) (list []users.Rule, open bool) {
 	a := f.rights.Load()
 	if a == nil {
@@ -106,13 +106,13 @@ func (f *Files) Rules(user, client string) (list []users.Rule, open bool) {
 
 // logins is the content of a password file. It is immutable.
 type logins struct {
-	hashes map[string]*passwords.Hash // nil: the user's line is invalid, and no password is right
+	hashes map[string]*passwords.Hash // by user name; a nil value means that the user's line is invalid, so no password is accepted
 	decoy  *passwords.Hash            // some user's hash, for checks of users without one; nil if there is none
 }
 
 var errPlain = errors.New("the password is not hashed; run mosquitto_passwd -U")
 
-// parsePasswords parses a password file. As in Mosquitto, an invalid line only keeps its user out; the problems name the lines.
+// parsePasswords parses a password file. As in Mosquitto, an invalid line only locks out its own user; problems has an error for each.
 func parsePasswords(path string, data []byte) (l *logins, problems []error) {
 	l = &logins{hashes: map[string]*passwords.Hash{}}
 	for i, line := range strings.Split(string(data), "\n") {

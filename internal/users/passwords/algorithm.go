@@ -10,18 +10,18 @@ import (
 	"strings"
 )
 
-// Algorithm describes how a hash was made that is stored as a bare digest and a salt, in two columns of a table.
+// Algorithm describes how a password hash was made, for hashes that a table stores as a bare digest and a salt in two columns.
 type Algorithm struct {
 	// Name is plain, a digest (md5, sha1, sha224, sha256, sha384 or sha512), or a digest after pbkdf2- or hmac-. With "" or bcrypt, only
 	// the hashes that Parse knows are accepted.
 	Name       string
-	SaltFirst  bool   // the salt comes before the password, not behind it; not for PBKDF2
+	SaltFirst  bool   // the salt comes before the password, not after it; ignored for PBKDF2
 	Unsalted   bool   // the salt is not used
 	Iterations int    // only for PBKDF2
 	Key        string // only for HMAC
 }
 
-// Check says what is wrong with the algorithm.
+// Check returns an error if the algorithm is unknown or lacks a parameter.
 func (a Algorithm) Check() error {
 	kind, digest := a.parts()
 	switch {
@@ -43,8 +43,8 @@ func (a Algorithm) parts() (kind, digest string) {
 	return "", a.Name
 }
 
-// Hash returns the hash with the given digest, in hex or base64, and the given salt, which may be empty. Errors contain neither value. A
-// digest that names its own algorithm is read by that algorithm, since a table may mix several kinds.
+// Hash returns the hash with the given digest, in hex or base64, and the given salt, which may be empty. Errors contain neither value. If
+// the digest names its own algorithm (see Parse), that algorithm is used instead of a, since a table may mix several kinds.
 func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	if err := a.Check(); err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ var otherForms = regexp.MustCompile(`^\$(1|2x?|5|apr1|argon2[id]|scrypt|y)\$.*\$
 
 var errDigest = errors.New("the password hash is not a digest of that algorithm in hex or base64")
 
-// decodeKey decodes hex or base64, whichever gives the size. With the size 0, it prefers hex.
+// decodeKey decodes s as hex or base64, whichever yields size bytes. A size of 0 accepts any length, and prefers hex.
 func decodeKey(s string, size int) ([]byte, error) {
 	if key, err := hex.DecodeString(s); err == nil && (size == 0 || len(key) == size) {
 		return key, nil

@@ -17,14 +17,14 @@ const (
 	maxMemory = 256 << 10 // KiB
 	maxPasses = 64
 	maxLanes  = 16
-	maxWork   = 4 << 20 // KiB times passes: a few seconds
+	maxWork   = 4 << 20 // memory in KiB times passes; such a check takes a few seconds
 	minSalt   = 8
 	minKey    = 16
 	maxSalt   = 256
 	maxKey    = 64
 )
 
-// Parameters of New, as in FoxMQ 0.3: those that OWASP recommends for Argon2id.
+// The parameters that New uses. They are those that OWASP recommends for Argon2id, and that FoxMQ 0.3 used.
 const (
 	memory     = 19456 // KiB
 	passes     = 2
@@ -122,7 +122,7 @@ func parameter(s, name string, most uint64) (uint64, error) {
 	return n, nil
 }
 
-// Argon2id reports whether it is an Argon2id hash, as New makes them.
+// Argon2id reports whether h is an Argon2id hash, the kind that New makes.
 func (h *Hash) Argon2id() bool { return strings.HasPrefix(h.text, "$argon2id$") }
 
 // A generated secret has 130 random bits and cannot be guessed, so its hash need not be slow. It is Argon2id at the lowest cost, which
@@ -131,8 +131,8 @@ const secretMark = "foxmq-secret" // a multiple of three bytes, so that its base
 
 var secretPrefix = "$argon2id$v=19$m=8,t=1,p=1$" + base64.RawStdEncoding.EncodeToString([]byte(secretMark))
 
-// NewSecret returns a random secret of 26 letters and digits, and its hash, whose check takes microseconds. There is no way to get
-// such a hash of a password that the caller chooses.
+// NewSecret returns a random secret of 26 letters and digits, and its hash, whose check takes microseconds. The package offers such a fast
+// hash only for random secrets, never for a password that the caller chooses.
 func NewSecret() (string, *Hash) {
 	a := argon2id{memory: 8, passes: 1, lanes: 1, salt: append([]byte(secretMark), make([]byte, saltLength)...)}
 	_, _ = rand.Read(a.salt[len(secretMark):]) // never fails
@@ -140,5 +140,5 @@ func NewSecret() (string, *Hash) {
 	return secret, a.hash(a.derive([]byte(secret), keyLength))
 }
 
-// OfSecret reports whether NewSecret has made the hash. It is false for nil.
+// OfSecret reports whether h was made by NewSecret. It is false for a nil h.
 func (h *Hash) OfSecret() bool { return h != nil && strings.HasPrefix(h.text, secretPrefix) }

@@ -15,7 +15,7 @@ import (
 	"strings"
 )
 
-// digests are the digests that hashes are made with.
+// digests are the supported hash functions, by name.
 var digests = map[string]struct {
 	new  func() hash.Hash
 	size int
@@ -29,7 +29,7 @@ var digests = map[string]struct {
 	"sha512": {sha512.New, sha512.Size, ""},
 }
 
-// newDigest returns the hash that is the digest of one salt, the password and another salt.
+// newDigest returns a Hash whose key is the digest of before, the password and behind, concatenated. Before and behind are salts.
 func newDigest(text, digest string, before, behind, key []byte) *Hash {
 	d := digests[digest]
 	h := derived(text, key, func(password []byte) []byte {
@@ -45,7 +45,7 @@ func newDigest(text, digest string, before, behind, key []byte) *Hash {
 	return h
 }
 
-// newHMAC returns the hash that is the password's HMAC. It counts as unsalted, since anybody who also has the key can guess as fast.
+// newHMAC returns a Hash whose key is the password's HMAC. It counts as unsalted: with the secret, guessing is as fast as without a salt.
 func newHMAC(text, digest string, secret, key []byte) *Hash {
 	h := derived(text, key, func(password []byte) []byte {
 		sum := hmac.New(digests[digest].new, secret)
@@ -82,7 +82,7 @@ func ldapForm(digest string, salted bool) func(text, rest string) (*Hash, error)
 	}
 }
 
-// maxIterations bounds the iterations of PBKDF2 for all blocks of the key together: a few seconds.
+// maxIterations bounds the iterations of PBKDF2, summed over all blocks of the key, so that a check takes at most a few seconds.
 const maxIterations = 4 << 20
 
 var errPBKDF2Form = errors.New("not a PBKDF2 hash of the form iterations$salt$key")

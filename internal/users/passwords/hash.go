@@ -19,15 +19,15 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Hash is a password's hash, with all that a check needs.
+// Hash is a password's hash, with the salt and parameters that are needed to check a password against it.
 type Hash struct {
 	text  string // identifies the hash
-	weak  string // why it protects the password badly; "" if it does not
+	weak  string // why the password is easy to recover from the hash, such as "MD5"; "" if it is not
 	check func(password []byte) bool
 }
 
-// Matches reports whether h is the password's hash. Its time does not depend on how much of the hash is right. A password with
-// several Unicode spellings is accepted as sent and in its normal form.
+// Matches reports whether h is the password's hash. Its running time does not depend on how much of the hash matches. If the password is
+// not in Unicode normal form NFC, it is tried both as sent and normalized.
 func (h *Hash) Matches(password []byte) bool {
 	right := h.check(password)
 	if !norm.NFC.IsNormal(password) {
@@ -39,7 +39,7 @@ func (h *Hash) Matches(password []byte) bool {
 // Weakness returns why the password is easy to recover from the hash, such as "MD5", or "" if it is not.
 func (h *Hash) Weakness() string { return h.weak }
 
-// String identifies the hash, salt included. It is as secret as the hash.
+// String returns a text that identifies the hash, salt included. That text must be kept as secret as the hash.
 func (h *Hash) String() string { return h.text }
 
 // Equal reports whether both hashes are identical, salt included.
@@ -54,7 +54,7 @@ func derived(text string, key []byte, derive func(password []byte) []byte) *Hash
 
 var errForm = errors.New("not a password hash of a known form")
 
-// forms are the hashes that name their algorithm, by prefix. A parser gets the whole text and what follows the prefix.
+// forms lists the hash formats that name their algorithm in a prefix. A parser gets the whole text, and the part after the prefix.
 var forms = []struct {
 	prefix string
 	parse  func(text, rest string) (*Hash, error)
@@ -104,7 +104,7 @@ func checkSizes(salt, key []byte, minSalt int) error {
 	return nil
 }
 
-// maxBcryptCost bounds a check to a few seconds.
+// maxBcryptCost limits the cost parameter of bcrypt, so that a check takes at most a few seconds.
 const maxBcryptCost = 15
 
 func parseBcrypt(text, rest string) (*Hash, error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// Errors of changes, beside ErrUnknown.
+// The methods that change users return these errors, or ErrUnknown.
 var (
 	ErrInvalid = errors.New("invalid user")
 	ErrExists  = errors.New("the cluster has a user of that name already")
@@ -30,8 +30,8 @@ func (s *Store) Add(ctx context.Context, name string, u *User) error {
 // changeTries is how often Change starts over because of a concurrent change.
 const changeTries = 10
 
-// Change changes a user, or the rules of users.Everyone, which need not exist yet. It may call change several times, and stops if that
-// returns an error. The function change must replace slices, not write into them.
+// Change changes a user, or the rules of users.Everyone, whose entry need not exist yet. It may call the function change several times, and
+// stops if change returns an error. The function must replace the User's slices, not write into them.
 func (s *Store) Change(ctx context.Context, name string, change func(*User) error) error {
 	for range changeTries {
 		var u User
@@ -39,7 +39,7 @@ func (s *Store) Change(ctx context.Context, name string, change func(*User) erro
 		if known := s.find(name); known != nil {
 			a := s.account(known)
 			if a == nil {
-				return fmt.Errorf("%w: this program does not understand what there is about the user; a newer one may", ErrInvalid)
+				return fmt.Errorf("%w: this program cannot read the user's stored data; a newer release may be able to", ErrInvalid)
 			}
 			u, index = a.User, a.index
 		} else if name != users.Everyone {

@@ -17,13 +17,13 @@ import (
 // ErrUnknown means that the cluster has no such user.
 var ErrUnknown = errors.New("the cluster has no such user")
 
-// Login is a successful login for one connection. It follows the changes of its user.
+// Login is the successful login of one connection. Later changes to the user, such as new rules, apply to it at once.
 type Login struct {
 	users.Live
 
 	store    *Store
 	user     *user
-	password uint64 // User.Password that was checked
+	password uint64 // the value of the counter User.Password when the password was checked
 	leave    func() // from Passwords.Check; nil for a login by certificate
 }
 
@@ -55,7 +55,7 @@ func (s *Store) Authenticate(ctx context.Context, from netip.Addr, name string, 
 	return s.open(Login{user: u, password: a.Password, leave: leave}), nil
 }
 
-// open counts a login.
+// open completes a Login and counts it as open.
 func (s *Store) open(l Login) *Login {
 	l.store, l.Live = s, l.rules
 	s.logins.Add(1)
@@ -63,7 +63,7 @@ func (s *Store) open(l Login) *Login {
 	return &l
 }
 
-// Leave is called when the connection ends. If the user soon logs in again, no check is needed.
+// Leave is called when the connection ends. It remembers the login, so that the password need not be hashed if the user soon returns.
 func (l *Login) Leave() {
 	l.user.logins.Add(-1)
 	l.store.logins.Add(-1)
@@ -72,13 +72,13 @@ func (l *Login) Leave() {
 	}
 }
 
-// Stands reports whether the user still exists, and has the password that was checked.
+// Stands reports whether the login is still valid: the user still exists, and has the password that was checked.
 func (l *Login) Stands() bool {
 	a := l.store.account(l.user)
 	return a != nil && (l.leave == nil || a.Password == l.password)
 }
 
-// rules returns the rules that hold now.
+// rules returns the user's current rules.
 func (l *Login) rules(string) *users.Rules {
 	s := l.store
 	a := s.account(l.user)
@@ -108,13 +108,13 @@ func (l *Login) MayAddress(user, client, topic string, qos byte, retain bool) bo
 
 const (
 	maxRenewals  = 64               // queued renewals; further ones wait for the user's next login
-	renewTimeout = 10 * time.Second // for a change to be ordered
+	renewTimeout = 10 * time.Second // how long to wait for the cluster to order a renewal
 )
 
 // renewal is a verified password whose hash is to be replaced by an Argon2id hash.
 type renewal struct {
 	user     *user
-	account  *account // the version that the password was checked against
+	account  *account // the version of the user that the password was checked against
 	password []byte
 }
 
@@ -141,7 +141,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 }
 
-// replace replaces a hash if it is still the one that was checked. Another node may be faster.
+// replace stores the new hash, unless the user has changed since the password was checked. Another node may have renewed it first.
 func (s *Store) replace(ctx context.Context, r renewal) {
 	if s.account(r.user) != r.account {
 		return

@@ -1,11 +1,11 @@
-// Package replicated has the users that operators add to the whole cluster.
+// Package replicated manages the users that operators add to the whole cluster.
 //
-// Each user is a key and a value in the replicated state, so all nodes have the same users at the same index. A password is hashed before
-// anything leaves the node.
+// Each user is a key and a value in the replicated state, so all nodes have the same users at the same stream index. A password is hashed
+// before it is sent to other nodes.
 //
 // # Concurrency
 //
-// A Store's methods may be called from any goroutine. Changed is called from only one, and never waits for a command to be ordered.
+// A Store's methods may be called from any goroutine, but Changed from only one. Changed never waits for a command to be ordered.
 package replicated
 
 import (
@@ -29,7 +29,7 @@ const Space = "user/"
 // Config configures a Store.
 type Config struct {
 	Passwords Passwords
-	// Put submits a change, and returns its outcome when Changed has been called for it.
+	// Put submits a change to the cluster. It returns the outcome after Store.Changed has been called for that change.
 	Put  func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
 	Open func() bool // reports whether an action that no rule matches is allowed
 	Log  *zap.Logger
@@ -65,7 +65,7 @@ type user struct {
 type record struct {
 	entry   *replica.KeyValue
 	once    sync.Once
-	account *account // nil: the entry is not understood
+	account *account // nil: this program cannot decode the entry
 }
 
 // New returns a Store without users.
@@ -74,7 +74,7 @@ func New(config Config) *Store {
 		config: config, renewals: make(chan renewal, maxRenewals),
 		byName: map[string]*user{},
 	}
-	s.none, _ = newRules(nil) // nothing can be wrong with no rules
+	s.none, _ = newRules(nil) // an empty list is always valid
 	return s
 }
 
@@ -89,7 +89,7 @@ func (s *Store) Changed(e *replica.KeyValue) bool {
 	return u.logins.Load() > 0 && !onlyRenewed(s.read(u, before), s.account(u))
 }
 
-// onlyRenewed reports whether two versions of a user differ only in the hash of the same password.
+// onlyRenewed reports whether two versions of a user differ only in that the same password was hashed again.
 func onlyRenewed(before, now *account) bool {
 	if before == nil || now == nil {
 		return false
@@ -99,7 +99,7 @@ func onlyRenewed(before, now *account) bool {
 	return reflect.DeepEqual(old, now.User)
 }
 
-// set puts an entry in force, and returns the user and the previous record.
+// set stores a user's entry, or removes the user if the value is empty. It returns the user and the previous record.
 func (s *Store) set(name string, e *replica.KeyValue) (u *user, before *record) {
 	var r *record
 	if len(e.Value) > 0 {
@@ -151,7 +151,7 @@ func (s *Store) Len() int {
 	return len(s.all)
 }
 
-// Limits returns a user's limits, which are none for an unknown one.
+// Limits returns a user's limits. An unknown user has none.
 func (s *Store) Limits(name string) users.Limits {
 	if u := s.find(name); u != nil {
 		if a := s.account(u); a != nil {
@@ -161,10 +161,10 @@ func (s *Store) Limits(name string) users.Limits {
 	return users.Limits{}
 }
 
-// account returns the present version of a user, or nil if the user was removed or the entry is not understood.
+// account returns the current version of a user, or nil if the user was removed or the entry cannot be decoded.
 func (s *Store) account(u *user) *account { return s.read(u, u.record.Load()) }
 
-// read decodes a version of a user. It returns nil for an entry that is not understood, and logs that once.
+// read decodes a version of a user. It returns nil for an entry that cannot be decoded, and logs that once.
 func (s *Store) read(u *user, r *record) *account {
 	if r == nil {
 		return nil

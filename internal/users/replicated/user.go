@@ -12,25 +12,25 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// User is what the cluster keeps about a user, as JSON. A release that does not know a field refuses the user, so a later release can
-// safely add any field.
+// User is the data that the cluster stores about a user, as JSON. A release that finds an unknown field refuses the user's logins, so a
+// later release can safely add any field, even one that restricts the user.
 type User struct {
-	Hash      string       `json:"hash,omitzero"`      // of the password, see passwords.Parse; "": there is none
+	Hash      string       `json:"hash,omitzero"`      // the password's hash (see passwords.Parse); "": no password
 	Password  uint64       `json:"password,omitzero"`  // incremented for each new password, but not when the same one is hashed again
 	Superuser bool         `json:"superuser,omitzero"` // may do everything
-	Rules     []users.Rule `json:"rules,omitempty"`    // none: those of users.Everyone
+	Rules     []users.Rule `json:"rules,omitempty"`    // if empty, the rules of users.Everyone apply
 	users.Limits
 }
 
 // account is a User that is ready for use. It is immutable.
 type account struct {
 	User
-	index uint64          // the index of the user's last change
+	index uint64          // the stream index of the user's last change
 	hash  *passwords.Hash // nil: there is no password
-	rules *rules          // nil: those of users.Everyone
+	rules *rules          // nil: the rules of users.Everyone apply
 }
 
-// rules has one list of rules twice: with the default to deny, and with the default to allow.
+// rules holds one list of rules in two forms: closed denies an action that no rule matches, and open allows it.
 type rules struct{ closed, open *users.Rules }
 
 func newRules(list []users.Rule) (*rules, error) {
@@ -111,7 +111,7 @@ func (s *Store) List(after string) (page []Listed, more bool) {
 	return page, false
 }
 
-// Rights returns what a user may do. A user without rules has those of users.Everyone.
+// Rights returns what a user may do. A user without rules has the rules of users.Everyone.
 func (s *Store) Rights(name string) (superuser bool, rules []users.Rule, known bool) {
 	u := s.find(name)
 	if u == nil || name == users.Everyone {

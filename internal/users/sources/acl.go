@@ -32,7 +32,7 @@ func WriteACL(rules []users.Rule) json.RawMessage {
 	for i := range rules {
 		list[i] = entryOf(&rules[i])
 	}
-	acl, _ := json.Marshal(list) // there is nothing in it that could fail
+	acl, _ := json.Marshal(list) // cannot fail for these types
 	return acl
 }
 
@@ -62,7 +62,7 @@ func entryOf(r *users.Rule) entry {
 	return e
 }
 
-// entry is one element of an access list as EMQX has it.
+// entry is one element of an access list in EMQX's format.
 type entry struct {
 	Permission string   `json:"permission"`
 	Action     string   `json:"action"` // "" means all actions
@@ -74,8 +74,8 @@ type entry struct {
 	remarks
 }
 
-// remarks are keys that services copy from their tables into an entry, and that EMQX ignores. Any other unknown key is an error, since it
-// may be a condition.
+// remarks are keys that login services copy from their database tables into an entry, and that EMQX ignores. Any other unknown key is an
+// error, since it may be a condition that restricts the entry.
 type remarks struct {
 	ID          any `json:"id,omitempty"`
 	Username    any `json:"username,omitempty"`
@@ -91,7 +91,7 @@ type lists struct {
 	All       []string `json:"all"`
 }
 
-// readRights adds an access list to a grant. A list that is not understood is an error, since part of it could allow too much.
+// readRights adds an access list to a grant. If any part of the list is invalid, that is an error: the rest alone could allow too much.
 func (g *Grant) readRights(acl json.RawMessage, who *subject) error {
 	acl = bytes.TrimSpace(acl)
 	if len(acl) == 0 || string(acl) == "null" {
@@ -157,8 +157,8 @@ func (g *Grant) addEntry(e *entry, who *subject) error {
 	return nil
 }
 
-// asField formats a JSON value as a database would: null becomes "", and a list is joined by commas. No other value becomes "", since that
-// means that there is no condition.
+// asField formats a JSON value like a database column: null becomes "", and a list is joined by commas. No other value becomes "", since an
+// empty field means that there is no condition.
 func asField(value any) string {
 	if list, _ := value.([]any); len(list) > 0 {
 		all := make([]string, len(list))
@@ -215,11 +215,11 @@ func readQoS(text string) ([3]bool, error) {
 	return users.QoSList(list)
 }
 
-// add appends a rule whose filter is still in EMQX's notation. If the filter cannot be applied as intended, a rule that allows is left out,
-// and one that denies is made to match more topics or is an error.
+// add appends a rule whose filter is still in EMQX's notation. If the filter cannot be applied as intended, add errs on the safe side: it
+// leaves out an allow rule, and widens a deny rule or returns an error.
 func (g *Grant) add(r users.Rule, who *subject) (err error) {
 	if shared, ok := strings.CutPrefix(r.Filter, "$share/"); ok && who != nil {
-		// A shared subscription is checked by its filter alone, as in EMQX, so only the filter can be denied.
+		// As in EMQX, a shared subscription is checked by its topic filter without the group. So a deny rule applies to that filter.
 		if r.Allow || !r.Subscribe {
 			return nil
 		}

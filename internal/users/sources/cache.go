@@ -75,7 +75,7 @@ func (c *cache) answer(key digest, g *Grant) answer {
 	return a
 }
 
-// remember keeps an answer. Only answers that led to a login are kept, so that nobody can fill the cache by guessing.
+// remember caches an answer. Callers do so only after a successful login, so that nobody can fill the cache by guessing.
 func (a answer) remember() {
 	c := a.cache
 	if c == nil || c.keep == 0 {

@@ -18,13 +18,13 @@ var errTooLong = fmt.Errorf("the answer has more than %d bytes", maxAnswer)
 type Remote struct {
 	URL    string `toml:"url"`
 	Proxy  string `toml:"proxy"`   // default: none, whatever the environment says
-	CAFile string `toml:"ca-file"` // PEM with the authorities of the server's certificate; default: the system's
+	CAFile string `toml:"ca-file"` // a PEM file with the CAs that may sign the server's certificate; default: the system's
 }
 
-// client asks one server.
+// client sends HTTP requests to one server.
 type client struct{ http *http.Client }
 
-// newClient returns a client for the address of a table, and that address.
+// newClient returns a client for the URL in a source's settings, and the parsed URL.
 func (t *table) newClient(r *Remote) (*client, *url.URL, error) {
 	at, err := parseURL(r.URL)
 	if err != nil {
@@ -64,19 +64,19 @@ func parseURL(s string) (*url.URL, error) {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
 		return nil, errors.New("want an address such as https://example.org/path")
 	case u.User != nil:
-		return nil, errors.New("an address has no password in it; use secret-headers")
+		return nil, errors.New("the address must not contain a password; use secret-headers")
 	case placeholder.MatchString(s):
-		return nil, errors.New("an address has no placeholders; use body")
+		return nil, errors.New("the address must not contain placeholders; use body")
 	}
 	return u, nil
 }
 
-// do returns the status, and the body if the status is 200.
+// do sends a request. It returns the response, and its body if the status is 200.
 func (c *client) do(r *http.Request) (*http.Response, []byte, error) {
 	response, err := c.http.Do(r)
 	if err != nil {
 		if failed, ok := errors.AsType[*url.Error](err); ok {
-			err = failed.Err // the address may have a password in its query
+			err = failed.Err // drop the URL from the error, since its query may contain a password
 		}
 		return nil, nil, err
 	}

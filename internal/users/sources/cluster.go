@@ -9,17 +9,17 @@ import (
 	"github.com/foxmq/foxmq/internal/users/replicated"
 )
 
-// ofCluster is the type of the source that has the users of the cluster.
+// ofCluster is the value of the setting type for the source that consists of the cluster's own users.
 const ofCluster = "cluster"
 
-// clusterTable has the settings of the source of type cluster. Nothing is cached: a change must hold at once.
+// clusterTable has the settings of the source of type cluster. It has no cache, since a change of a user must take effect at once.
 type clusterTable struct {
 	Type    string `toml:"type"`
 	Name    string `toml:"name"`
 	Default string `toml:"default"`
 }
 
-// clusterSource decides by the users that the cluster keeps.
+// clusterSource checks logins against the users that are stored in the cluster.
 type clusterSource struct{}
 
 func newCluster(t *table) (Source, error) {
@@ -64,7 +64,7 @@ func (s *Sources) asksCluster() bool {
 	return slices.ContainsFunc(s.all(), func(m *managed) bool { return m.kind == ofCluster })
 }
 
-// ClusterOpen reports whether users that the cluster keeps may do what no rule matches.
+// ClusterOpen reports whether an action that no rule matches is allowed for the users that are stored in the cluster.
 func (s *Sources) ClusterOpen() bool {
 	return slices.ContainsFunc(s.all(), func(m *managed) bool { return m.kind == ofCluster && m.allow })
 }

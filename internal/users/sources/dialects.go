@@ -22,12 +22,12 @@ var postgreSQL = dialect{
 	connector: connectPostgreSQL,
 	invalidParameter: func(err error) bool {
 		e, ok := errors.AsType[*pgconn.PgError](err)
-		return ok && slices.Contains([]string{"22P02", "22003", "22021", "22P05"}, e.Code) // not of the type, out of range, no such character
+		return ok && slices.Contains([]string{"22P02", "22003", "22021", "22P05"}, e.Code) // wrong type, out of range, or invalid character
 	},
 }
 
 func connectPostgreSQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
-	// These values keep pgx from taking them from the environment. Those that matter are replaced below.
+	// These dummy values keep pgx from reading the PG* environment variables for them. The values that matter are replaced below.
 	config, err := pgx.ParseConfig("host=localhost port=5432 user=foxmq passfile='' sslmode=disable target_session_attrs=any")
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ var mySQL = dialect{
 	connector: connectMySQL,
 	invalidParameter: func(err error) bool {
 		e, ok := errors.AsType[*mysql.MySQLError](err)
-		return ok && (e.Number == 1267 && strings.Contains(e.Message, "COERCIBLE") || e.Number == 3854) // no such character
+		return ok && (e.Number == 1267 && strings.Contains(e.Message, "COERCIBLE") || e.Number == 3854) // a character that the column cannot hold
 	},
 }
 
@@ -54,6 +54,6 @@ func connectMySQL(c *sqlTable, at *endpoint) (driver.Connector, error) {
 	config := mysql.NewConfig()
 	config.Net, config.Addr, config.TLS = "tcp", at.address(), at.tls
 	config.User, config.Passwd, config.DBName = c.Username, at.password, c.Database
-	config.Logger = &mysql.NopLogger{} // it would only repeat the returned errors
+	config.Logger = &mysql.NopLogger{} // the driver's log would only repeat the returned errors
 	return mysql.NewConnector(config)
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Directory is a source that can tell what its users may do without their passwords.
+// Directory is a source that can report a user's rights without the user's password.
 type Directory interface {
 	// Rights returns what Ask would grant to the user of the login, or ErrUnknown.
 	Rights(ctx context.Context, l *Login) (*Grant, error)
 }
 
-// Explain answers a question by the first source that knows the user, and names the deciding rule. The error is ErrUnknown if no source
-// does. The order of the sources is that of Authenticate.
+// Explain answers a question using the first source that knows the user, and names the deciding rule. The error is ErrUnknown if no source
+// knows the user. The sources are tried in the same order as in Authenticate.
 func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *users.Question) (may bool, why string, err error) {
 	l := &Login{User: q.User, ClientID: q.Client, Cluster: cluster}
 	list := s.all()
@@ -52,7 +52,7 @@ func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *use
 	return false, "", ErrUnknown
 }
 
-// explain answers a question by a grant.
+// explain answers a question using the rights in a grant.
 func (m *managed) explain(g *Grant, q *users.Question) (may bool, why string, err error) {
 	if g, err = m.complete(g); err != nil {
 		return false, "", err

@@ -23,7 +23,7 @@ import (
 type httpTable struct {
 	Common
 	Remote
-	Method        string              `toml:"method"`  // "post", the default, or "get"
+	Method        string              `toml:"method"`  // sent as a JSON object or a form; with "get", as the query
 	Body          map[string]template `toml:"body"`    // a JSON object or a form, or the query of "get"
 	Headers       map[string]string   `toml:"headers"` // sent unchanged, without placeholders
 	SecretHeaders map[string]Secret   `toml:"secret-headers"`
@@ -37,7 +37,7 @@ type httpSource struct {
 	body        map[string]template
 	header      http.Header
 	form        bool // the body is a form, not JSON
-	certified   bool // it is asked about clients with a certificate
+	certified   bool // the service is also asked about clients that log in with a certificate
 	nameIsToken bool // the user name is sent as a credential; see Grant.NameIsToken
 	log         *zap.Logger
 }
@@ -94,7 +94,7 @@ func (t *table) readHeaders(to http.Header, c *httpTable) error {
 		case slices.Contains(secretHeaders, http.CanonicalHeaderKey(name)):
 			return t.fail("headers."+name, `write it as secret-headers = { %s = { file = "PATH" } }`, name)
 		case placeholder.MatchString(value):
-			return t.fail("headers."+name, "a header has no placeholders; use body")
+			return t.fail("headers."+name, "a header must not contain placeholders; use body")
 		case !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(value):
 			return t.fail("headers."+name, "not a header")
 		}
@@ -167,7 +167,7 @@ func (h *httpSource) request(ctx context.Context, l *Login) (*http.Request, erro
 	}
 	r, err := http.NewRequestWithContext(ctx, h.method, at.String(), bytes.NewReader(body))
 	if err != nil {
-		return nil, errors.New("the request cannot be made") // the error may have the password
+		return nil, errors.New("the request cannot be made") // the original error may contain the password
 	}
 	r.Header = h.header.Clone()
 	return r, nil

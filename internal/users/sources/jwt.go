@@ -43,12 +43,12 @@ type jwtSource struct {
 	warn         sync.Once // warns that the audience is not checked
 }
 
-// keyring finds the keys that may have signed a token. An error means that it cannot tell.
+// keyring finds the keys that may have signed a token. An error means that the keys are not available.
 type keyring interface {
 	find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error)
 }
 
-// Anybody with a token can guess a secret of fewer than shortSecret bytes [RFC 7518, section 3.2].
+// An HMAC secret of fewer than shortSecret bytes may be found by brute force from any one token [RFC 7518, section 3.2].
 const shortSecret = 32
 
 func newJWT(t *table) (Source, error) {
@@ -58,7 +58,7 @@ func newJWT(t *table) (Source, error) {
 	}
 	j := &jwtSource{user: cmp.Or(c.UserClaim, "sub"), log: t.log, parser: jwt.NewParser(
 		jwt.WithValidMethods(slices.Concat(hmacMethods, rsaMethods, []string{"ES256", "ES384", "ES512", "EdDSA"})),
-		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(), // validity checks the times; the library overflows on large ones
+		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(), // our function validity checks the times; the library overflows on large ones
 	)}
 	if j.requirements, err = t.readRequirements(nil, c.Claims); err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func (j *jwtSource) refreshError() error {
 	return set.problem
 }
 
-// Ask implements Source. A text that none of the keys has signed gives ErrUnknown, since it may be a password or another source's token.
+// Ask implements Source. A password that is not a token signed by one of the keys gives ErrUnknown, since another source may accept it.
 func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	if l.Certified {
 		return nil, ErrUnknown
@@ -137,7 +137,7 @@ func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	}
 	j.warnOfAudience(claims["aud"])
 	p := profile{Superuser: claims["is_superuser"], Attributes: claims["client_attrs"], ClientID: claims["clientid_override"]}
-	p.ACL, _ = json.Marshal(claims["acl"]) // it was JSON before
+	p.ACL, _ = json.Marshal(claims["acl"]) // cannot fail: the value was decoded from JSON
 	if err := p.addTo(g, l); err != nil {
 		return nil, fmt.Errorf("token of %q: %w", g.User, err)
 	}
@@ -186,13 +186,13 @@ func (j *jwtSource) warnOfAudience(audience any) {
 // clockSkew is how far the clock of the tokens' issuer may be ahead.
 const clockSkew = 10 * time.Second
 
-// requirement is what the configuration requires of one claim.
+// requirement is the value that the configuration requires one claim of a token to have.
 type requirement struct {
 	path []string // the claim's name; several names for a nested claim
 	want template
 }
 
-// readRequirements reads the table claims, or a table within it.
+// readRequirements reads the TOML table "claims" of a source's settings, or a table nested in it at path.
 func (t *table) readRequirements(path []string, claims map[string]any) (all []requirement, err error) {
 	for _, name := range slices.Sorted(maps.Keys(claims)) {
 		d := requirement{path: append(slices.Clone(path), name)}

@@ -29,7 +29,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// key verifies tokens. Its type determines the algorithms that it may be used with, whatever a token claims.
+// key verifies tokens. The key's type determines the algorithms that it may be used with, whatever algorithm a token names.
 type key struct {
 	id         string // "" if it has none
 	key        jwt.VerificationKey
@@ -89,7 +89,7 @@ func (t *table) readPublicKey(file string) (key, error) {
 		}
 		return newKey(certificate.PublicKey)
 	}
-	return key{}, fmt.Errorf("%s has a %s; want a PUBLIC KEY, as of openssl pkey -pubout", file, block.Type)
+	return key{}, fmt.Errorf("%s has a %s; want a PUBLIC KEY, as openssl pkey -pubout writes it", file, block.Type)
 }
 
 // fixedKeys is a keyring that does not change.
@@ -104,8 +104,8 @@ func (f fixedKeys) find(_ context.Context, algorithm, id string) (all []jwt.Veri
 	return all, nil
 }
 
-// parseKeySet reads a JSON Web Key Set [RFC 7517]. It leaves out symmetric keys and those that cannot verify signatures, and returns the
-// reason for each.
+// parseKeySet reads a JSON Web Key Set [RFC 7517]. It leaves out symmetric keys and keys that cannot verify signatures, and returns in
+// leftOut the reason for each.
 func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -123,7 +123,7 @@ func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 			continue
 		}
 		var named struct{ Kid string }
-		_ = json.Unmarshal(one, &named) // without an id, its number names it
+		_ = json.Unmarshal(one, &named) // if this fails, the error below names the key only by its number
 		leftOut = append(leftOut, fmt.Errorf("key %d, %.64q: %w", i+1, named.Kid, err))
 	}
 	return all, leftOut, nil
@@ -132,7 +132,7 @@ func parseKeySet(data []byte) (all fixedKeys, leftOut []error, _ error) {
 // number is an integer or a string of bytes in a key, encoded in Base64.
 type number []byte
 
-// toURLAlphabet rewrites ordinary Base64, which some providers publish in spite of RFC 7518.
+// toURLAlphabet converts standard Base64 to the URL-safe form. Some providers publish the standard form in spite of RFC 7518.
 var toURLAlphabet = strings.NewReplacer("+", "-", "/", "_", "=", "")
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -141,7 +141,7 @@ func (n *number) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-// coordinate returns the number with the length that it has on a curve. Some providers drop leading zeros, and some add one.
+// coordinate returns the number in exactly the length of a coordinate on the curve. Some providers drop leading zeros, and some add one.
 func (n number) coordinate(curve elliptic.Curve) []byte {
 	digits := bytes.TrimLeft(n, "\x00")
 	return append(make([]byte, max(0, (curve.Params().BitSize+7)/8-len(digits))), digits...)
@@ -211,7 +211,7 @@ type keySet struct {
 	leftOut []string // the unusable keys that were last logged; only fetch uses it
 
 	mu      sync.Mutex
-	keys    fixedKeys // guarded by mu, as are all below
+	keys    fixedKeys // mu guards this field and all that follow
 	fetched time.Time // when the keys were fetched; zero if never
 	tried   time.Time // when the last request ended
 	problem error     // the error of the last request
@@ -227,7 +227,7 @@ func (t *table) newKeySet(c *jwtTable) (keyring, error) {
 	return s, err
 }
 
-// find implements keyring. It fetches the set first if that is too old or lacks the key.
+// find implements keyring. It fetches the set first if the cached copy is too old or lacks the key.
 func (s *keySet) find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error) {
 	found, due, err := s.cached(ctx, algorithm, id)
 	if !due {
@@ -251,13 +251,13 @@ func (s *keySet) cached(ctx context.Context, algorithm, id string) (found []jwt.
 	switch {
 	case age < keepKeys && (len(found) > 0 || s.problem == nil):
 		return found, due, nil
-	case s.problem != nil: // the key may be a new one
+	case s.problem != nil: // the token may use a new key that could not be fetched
 		return nil, due, s.problem
 	}
-	return nil, due, errors.New("the key set has not come in time")
+	return nil, due, errors.New("the key set has not arrived in time")
 }
 
-// fetch asks the server once. It outlives the client that waits for it, since others may wait, too.
+// fetch requests the key set once. It continues if the client that started it disconnects, since other clients may wait for it too.
 func (s *keySet) fetch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
@@ -291,7 +291,7 @@ func (s *keySet) request(ctx context.Context) (fixedKeys, error) {
 	return keys, err
 }
 
-// logLeftOut names the keys that are left out, unless they are the same as the last time.
+// logLeftOut logs the keys that cannot be used, unless they are the same as the last time.
 func (s *keySet) logLeftOut(keys []error) {
 	all, level := make([]string, len(keys)), zap.InfoLevel
 	for i, err := range keys {

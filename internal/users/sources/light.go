@@ -2,7 +2,7 @@
 
 package sources
 
-// missingClient names a database whose client the build tag leaves out.
+// missingClient is the name of a database whose client library the build tag foxmq_light leaves out.
 type missingClient string
 
 var (

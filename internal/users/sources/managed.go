@@ -17,12 +17,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// managed wraps a Source with what all types share: limits, the cache, the validation of rules, and counters.
+// managed wraps a Source with the features that all types of sources share: limits, the cache, the validation of rules, and counters.
 type managed struct {
 	name, kind string
 	origin     string // the settings and file contents that the source was opened with; see table.origin
 	source     Source
-	allow      bool // the default if no rule matches
+	allow      bool // an action that no rule matches is allowed
 	timeout    time.Duration
 	requests   *fair.Semaphore
 	cache      *cache
@@ -49,17 +49,17 @@ func (m *managed) closeIdle() bool {
 	return true
 }
 
-// Status is what a source has done since the node was started, or its settings were changed.
+// Status holds a source's counters since the node was started, or since the source's settings were changed.
 type Status struct {
 	Name       string
 	Type       string
 	Asking     int64  // logins that wait for the source's answer
-	Granted    uint64 // logins
-	Refused    uint64 // logins
+	Granted    uint64 // logins that the source allowed
+	Refused    uint64 // logins that the source refused
 	Unknown    uint64 // logins of users that it does not know
-	Unanswered uint64 // logins about which it did not answer
-	Cached     uint64 // logins that an earlier answer decided
-	Failing    bool   // it did not answer the last time
+	Unanswered uint64 // logins for which the source gave no answer
+	Cached     uint64 // logins decided by a cached answer
+	Failing    bool   // the source did not answer the last request
 	Problem    string `json:",omitempty"` // why it is failing
 }
 
@@ -71,20 +71,20 @@ func (m *managed) status() Status {
 	if p := m.problem.Load(); p != nil {
 		s.Failing, s.Problem = true, *p
 	} else if j, ok := m.source.(*jwtSource); ok {
-		if err := j.refreshError(); err != nil { // it still answers, from old keys
+		if err := j.refreshError(); err != nil { // the source still answers, using the old keys
 			s.Failing, s.Problem = true, err.Error()
 		}
 	}
 	return s
 }
 
-// ignores reports whether the source is not asked, since the login is anonymous.
+// ignores reports whether the source must be skipped, because the login is anonymous and the source admits no anonymous clients.
 func (m *managed) ignores(l *Login) bool {
 	a, ok := m.source.(interface{ admitsAnonymous() bool })
 	return l.User == "" && len(l.Password) == 0 && (!ok || !a.admitsAnonymous())
 }
 
-// ask returns the source's answer, or that of the cache. The error is ErrWrong, or says why there is no answer.
+// ask returns the source's answer, from the cache if possible. The error is ErrWrong, or says why there is no answer.
 func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 	key := m.cache.key(l)
 	if a, ok := m.cache.recall(key); ok {
@@ -150,19 +150,19 @@ func (m *managed) request(ctx context.Context, l *Login, ask func(context.Contex
 		return l.Verify(ctx, from, user, h, known, password)
 	}
 	g, err := ask(ctx, &asked)
-	if end, _ := ctx.Deadline(); err != nil && !time.Now().Before(end) { // a socket may notice that before ctx does
+	if end, _ := ctx.Deadline(); err != nil && !time.Now().Before(end) { // a socket may time out before ctx is done
 		err = fmt.Errorf("no answer within %v: %w", m.timeout, err)
 	}
 	return g, l.redactError(err)
 }
 
-// complete validates a grant's rules, and applies the source's default for what no rule matches.
+// complete validates a grant's rules, and returns a copy in which the source's default applies to actions that no rule matches.
 func (m *managed) complete(g *Grant) (*Grant, error) {
 	if !g.Expires.IsZero() && !time.Now().Before(g.Expires) {
 		return nil, because(ErrWrong, "the login expired at %s", g.Expires.UTC().Format(time.RFC3339))
 	}
 	whole := *g
-	whole.Rules = append([]users.Rule{}, g.Rules...) // not nil, which would leave the rights to permissions.toml
+	whole.Rules = append([]users.Rule{}, g.Rules...) // must not be nil: with nil rules, permissions.toml would apply
 	if whole.Closed = g.Closed || !m.allow; g.Superuser {
 		whole.Rules, whole.Closed = []users.Rule{users.AddressAll}, false
 	}

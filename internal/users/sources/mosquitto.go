@@ -15,10 +15,10 @@ type mosquittoTable struct {
 	PasswordFile   string            `toml:"password-file"`
 	ACLFile        string            `toml:"acl-file"`        // default: everything is allowed
 	Version        mosquitto.Version `toml:"version"`         // the Mosquitto release whose pattern rules apply; default: 2.0
-	AllowAnonymous bool              `toml:"allow-anonymous"` // clients without a user name may log in, with the first rules of the ACL file
+	AllowAnonymous bool              `toml:"allow-anonymous"` // admit clients without a user name; the ACL lines before the first "user" line apply
 }
 
-// mosquittoSource decides by Mosquitto's files.
+// mosquittoSource checks logins against Mosquitto's password file and ACL file.
 type mosquittoSource struct {
 	files     *mosquitto.Files
 	anonymous bool
@@ -78,22 +78,22 @@ func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, err
 
 func (m *mosquittoSource) refresh(force bool) bool { return m.files.Refresh(force) }
 
-// fileBased is a source that decides by files on this machine. Changes of the files also apply to connected clients.
+// fileBased is a source that reads its users from files on this machine. Changes of the files also apply to connected clients.
 type fileBased interface {
 	// refresh reads the files that have changed, or all if force is set, and reports whether there is new content.
 	refresh(force bool) bool
-	// recheck decides a login by the files' present content, with the errors of Source.Ask. The password was verified against h, which is
-	// nil if none was needed.
+	// recheck decides a login by the files' current content, with the errors of Source.Ask. The client's password was verified earlier against
+	// h; h is nil if no password was needed.
 	recheck(l *Login, h *passwords.Hash) (*Grant, error)
 }
 
-// Account is a client that has logged in by a fileBased source. It has the rights that the files give it now. If the source has been
-// removed, it keeps its last rights. The methods are safe for concurrent use.
+// Account is a client that has logged in through a fileBased source. It has the rights that the files currently give it. If the source has
+// been removed from the settings, the client keeps its last rights. The methods are safe for concurrent use.
 type Account struct {
 	users.Live
 
 	sources *Sources
-	source  string // its name
+	source  string // the source's name
 	login   Login  // without the password
 	hash    *passwords.Hash
 	rights  atomic.Pointer[rights]
@@ -101,9 +101,9 @@ type Account struct {
 	mosquitto bool // the source is Mosquitto's files
 }
 
-// rights are what an Account may do.
+// rights is a snapshot of an Account's permissions, and of whether its login is still valid (stands).
 type rights struct {
-	changes uint64 // Sources.changes when the source was asked
+	changes uint64 // the value of Sources.changes when the source was asked
 	stands  bool
 	rules   *users.Rules
 }
@@ -151,9 +151,9 @@ func (a *Account) current() *rights {
 // Stands reports whether the client could still log in.
 func (a *Account) Stands() bool { return a.current().stands }
 
-// Leave is called when the connection has ended.
+// Leave is called when the connection has ended. An Account has nothing to clean up.
 func (a *Account) Leave() {}
 
-// DropsDeniedWill reports whether the client is admitted without its will if it may not publish that. Mosquitto does so, and devices
-// that were set up for it may rely on it.
+// DropsDeniedWill reports whether a client that may not publish its will is admitted without the will, instead of being refused. Mosquitto
+// does so, and devices that were set up for it may rely on that.
 func (a *Account) DropsDeniedWill() bool { return a.mosquitto }

@@ -23,21 +23,21 @@ import (
 type redisTable struct {
 	Common
 	Server
-	Database      int           `toml:"database"`   // its number
-	Preset        string        `toml:"preset"`     // the broker whose layout the database has: emqx or comqtt
-	UserKey       template      `toml:"user-key"`   // overrides the preset's
-	RightsKey     template      `toml:"rights-key"` // overrides the preset's
+	Database      int           `toml:"database"`   // the number of the Redis database
+	Preset        string        `toml:"preset"`     // the broker whose key layout the database uses: emqx or comqtt
+	UserKey       template      `toml:"user-key"`   // overrides the preset's key for a user
+	RightsKey     template      `toml:"rights-key"` // overrides the preset's key for a user's rights
 	HashAlgorithm HashAlgorithm `toml:"password-hash-algorithm"`
 }
 
-// layouts are how other brokers keep users in Redis.
+// layouts describes, for each preset, how that broker stores users in Redis.
 var layouts = map[string]layout{
 	"emqx":   {"mqtt_user:${username}", "mqtt_acl:${username}", emqxUser, emqxRight},
 	"comqtt": {"comqtt-auth", "comqtt-acl:${username}", comqttUser, comqttRight},
 }
 
 type layout struct {
-	userKey, rightsKey template // rightsKey names a hash with a field for each topic
+	userKey, rightsKey template // rightsKey names a Redis hash with a field for each topic
 	user               func(ctx context.Context, db *redis.Client, key string, l *Login) (fields, error)
 	right              func(value string) (fields, error)
 }
@@ -80,7 +80,7 @@ func newRedis(t *table) (Source, error) {
 	most := cmp.Or(c.MaxRequests, defaultRequests)
 	options := &redis.Options{
 		Addr: at.address(), Username: c.Username, Password: at.password, DB: c.Database, TLSConfig: at.tls,
-		PoolSize: most, MaxActiveConns: most, ConnMaxIdleTime: 30 * time.Second, // firewalls forget connections
+		PoolSize: most, MaxActiveConns: most, ConnMaxIdleTime: 30 * time.Second, // firewalls silently drop idle connections
 		MaxRetries: most, MinRetryBackoff: -1, MaxRetryBackoff: -1, // retry at once, since all idle connections may be dead
 		DialTimeout: maxTimeout, DialerRetries: 1, ContextTimeoutEnabled: true,
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
@@ -147,7 +147,7 @@ func (r *redisDatabase) rights(ctx context.Context, l *Login) ([]fields, error) 
 	return all, nil
 }
 
-// emqxUser reads a hash with the fields of a user.
+// emqxUser reads a user in EMQX's layout: a Redis hash with the user's fields.
 func emqxUser(ctx context.Context, db *redis.Client, key string, _ *Login) (fields, error) {
 	names := []string{"password_hash", "salt", "is_superuser"}
 	values, err := db.HMGet(ctx, key, names...).Result()
@@ -163,7 +163,7 @@ func emqxUser(ctx context.Context, db *redis.Client, key string, _ *Login) (fiel
 	return u, err
 }
 
-// emqxRight reads an action that is allowed, alone or in an object with its conditions.
+// emqxRight parses a rule in EMQX's layout: either the name of the allowed action, or a JSON object with the action and its conditions.
 func emqxRight(value string) (fields, error) {
 	if !strings.HasPrefix(value, "{") {
 		return fields{"permission": "allow", "action": value}, nil
@@ -176,7 +176,7 @@ func emqxRight(value string) (fields, error) {
 	return fields{"permission": "allow", "action": r.Action, "qos": asField(r.QoS), "retain": asField(r.Retain)}, err
 }
 
-// comqttUser reads an object that is the user's field of a hash.
+// comqttUser reads a user in Comqtt's layout: a JSON object, stored under the user's name in one Redis hash for all users.
 func comqttUser(ctx context.Context, db *redis.Client, key string, l *Login) (fields, error) {
 	text, err := db.HGet(ctx, key, l.User).Result()
 	if errors.Is(err, redis.Nil) {

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// Load reads the sources in a file, which need not exist. It asks none of them. An error names the file and the line.
+// Load reads the sources from a settings file, which need not exist. It sends them no request. An error names the file and the line.
 func Load(file string, log *zap.Logger) (*Sources, error) {
 	s := &Sources{log: logging.Limit(log), watcher: files.NewWatcher()}
 	s.list.Store(&[]*managed{})
@@ -55,7 +55,7 @@ func (s *Sources) Reload() {
 	}
 }
 
-// read puts the sources of a file in force. Unchanged sources keep their caches, counters and connections.
+// read parses the settings file and activates its sources. Unchanged sources keep their caches, counters and connections.
 func (s *Sources) read(data []byte) error {
 	tables, settings, err := split(s.file.Path(), data)
 	if err != nil {
@@ -103,7 +103,7 @@ func (s *Sources) open(tables []*table) (all []*managed, err error) {
 	return all, nil
 }
 
-// warnOfChangedSettings logs, once, which of the file's other settings differ from those that the node was started with.
+// warnOfChangedSettings logs, once, which settings besides the sources differ from the values that the node was started with.
 func (s *Sources) warnOfChangedSettings(settings map[string]any) {
 	if s.settings == nil {
 		s.settings = settings

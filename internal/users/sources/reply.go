@@ -35,7 +35,7 @@ type reply struct {
 func readReply(contentType string, body []byte) (r reply, err error) {
 	switch mediaType(contentType) {
 	case jsonType:
-		if !json.Valid(body) { // a Decoder would overlook what follows the first value
+		if !json.Valid(body) { // a Decoder would ignore any data after the first value
 			return r, errors.New("it is not valid JSON")
 		}
 		d := json.NewDecoder(bytes.NewReader(body))
@@ -87,7 +87,7 @@ func (r *reply) grant(l *Login) (*Grant, error) {
 	return g, r.addTo(g, l)
 }
 
-// profile is what an HTTP answer or a token says about a client, with EMQX's field names. Numbers are json.Number.
+// profile holds the data about a client in an HTTP answer or a token, with EMQX's field names. Numbers are json.Number.
 type profile struct {
 	Superuser  any             `json:"is_superuser"`
 	ACL        json.RawMessage `json:"acl"`

@@ -22,7 +22,7 @@ type Server struct {
 	Username string  `toml:"username"`
 	Password *Secret `toml:"password"` // default: none
 	TLS      *bool   `toml:"tls"`      // default: true, unless the server is on this machine and there is no CAFile
-	CAFile   string  `toml:"ca-file"`  // PEM with the authorities of the server's certificate; default: the system's
+	CAFile   string  `toml:"ca-file"`  // a PEM file with the CAs that may sign the server's certificate; default: the system's
 }
 
 // endpoint is a server to connect to.
@@ -60,10 +60,10 @@ func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 	return e, err
 }
 
-// encryption returns the TLS settings of a client that trusts the authorities in a file, or with "" those of the system.
+// encryption returns the TLS settings of a client that trusts the CAs in caFile, or the system's CAs if caFile is "".
 func (t *table) encryption(caFile string) (*tls.Config, error) {
 	if caFile != "" {
-		pem, _ := files.ReadPEM(caFile) // read first, so that a change in between causes another reload; the error is reported below
+		pem, _ := files.ReadPEM(caFile) // only for t.origin; read first, so that a change in between causes a reload; errors are reported below
 		t.origin.Write(pem)
 	}
 	authorities, err := tlsutil.ReadAuthorities(caFile)

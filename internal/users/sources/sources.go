@@ -1,12 +1,12 @@
-// Package sources asks systems that already have users, such as an HTTP service, who may log in and what they may do.
+// Package sources asks external systems that already have users, such as an HTTP service, who may log in and what they may do.
 //
-// Sources are tables in foxmq.toml (table.go), and are asked in the order of the file. What all types share is in managed.go: limits, the
-// cache and counters. To add a type, implement Source in a file of its own and add it to the map `types`. Databases implement the smaller
-// interface of stored.go instead. acl.go reads the rules that sources return, and subject.go fills in their placeholders.
+// Each source is a TOML table in foxmq.toml (table.go), and sources are asked in the order of the file. All types of sources share limits,
+// the cache and counters (managed.go). To add a type, implement Source in a new file and add it to the map `types`. Databases implement the
+// smaller interface of stored.go instead. acl.go reads the rules that sources return, and subject.go fills in their placeholders.
 //
 // # Concurrency
 //
-// A login is decided on its caller's goroutine. Run has the only other one, which reads changed files (reload.go).
+// A login is decided on its caller's goroutine. The only other goroutine is that of Run, which reads changed files (reload.go).
 package sources
 
 import (
@@ -52,7 +52,7 @@ func because(verdict error, format string, args ...any) error {
 func (e *explained) Error() string { return e.verdict.Error() + ": " + e.reason }
 func (e *explained) Unwrap() error { return e.verdict }
 
-// badRule is the error of a user's rule that is not understood. The source has answered, and other users may log in.
+// badRule is the error for an invalid rule of one user. It does not count as a failure of the source, and other users may log in.
 type badRule struct{ error }
 
 func (e badRule) Unwrap() error { return e.error }
@@ -60,13 +60,13 @@ func (e badRule) Unwrap() error { return e.error }
 // Login is what a client has sent to log in. It is read-only.
 type Login struct {
 	ClientID  string
-	User      string // "" if the client names none
+	User      string // "" if the client sent no user name
 	Certified bool   // User comes from a client certificate
 	Address   netip.Addr
 	Password  []byte
 	// Verify checks the password against a hash; see users.Store.Verify.
 	Verify func(ctx context.Context, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte) error
-	// Cluster has the users that the cluster keeps; nil: there are none.
+	// Cluster has the users that are stored in the cluster; nil: there are none.
 	Cluster *replicated.Store
 }
 
@@ -82,31 +82,31 @@ func (l *Login) verify(ctx context.Context, h *passwords.Hash, known bool) error
 
 // Grant is a source's permission to log in, with the client's rights. It is read-only.
 type Grant struct {
-	User      string       // who the client is; "" is Login.User
+	User      string       // the client's user name according to the source; "" means Login.User
 	Superuser bool         // may do everything, whatever the rules say
-	Rules     []users.Rule // the first that matches decides
-	Closed    bool         // what no rule matches is denied, whatever the source's default is
-	Expires   time.Time    // the connection ends then; zero: never
+	Rules     []users.Rule // the first rule that matches decides
+	Closed    bool         // an action that no rule matches is denied, whatever the source's default is
+	Expires   time.Time    // when the broker closes the connection; zero: never
 	Account   *Account     // set by Authenticate if the rights may change; it then replaces Rules
-	// NameIsToken says that the source was given Login.User as a token or password.
+	// NameIsToken says that Login.User was passed to the source as a token or password, so the name is a secret.
 	NameIsToken bool
 	// Login replaces Rules for a user of the cluster.
 	Login *replicated.Login
 
-	hash *passwords.Hash // what a fileBased source has verified the password against; nil if none was needed
+	hash *passwords.Hash // the hash that a fileBased source verified the password against; nil if no password was needed
 }
 
 // Sources are all sources of a node. A nil *Sources has none. The methods are safe for concurrent use.
 type Sources struct {
 	list    atomic.Pointer[[]*managed]
-	changes atomic.Uint64 // how often the sources, or the files of one, have changed
+	changes atomic.Uint64 // how often the list of sources, or a source's own files, have changed
 
 	log           *zap.Logger // rate-limited
 	watcher       *files.Watcher
 	file          *files.ConfigFile // after Load, only Run uses this field and the following
 	replaced      []*managed        // removed by a reload, but perhaps still in use by earlier logins
-	settings      map[string]any    // the file's other settings when the node was started
-	loggedChanges []string          // those of them that were last logged as changed
+	settings      map[string]any    // the file's settings besides the sources, as they were when the node started
+	loggedChanges []string          // the names of the settings that were last logged as changed
 }
 
 func (s *Sources) all() []*managed {
@@ -121,7 +121,7 @@ func (s *Sources) Len() int { return len(s.all()) }
 
 // Authenticate asks the sources in their order until one knows the user. The cluster's users come first, unless the file lists them as a
 // source. The error is ErrUnknown if no source knows the user, or if the function `local` reports that users.toml has the name. If a source
-// does not answer, the later ones are not asked, since the user may belong to it.
+// does not answer, the later ones are not asked, since the user may belong to the silent source.
 func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user string) bool) (*Grant, error) {
 	if l.User != "" && local(l.User) {
 		return nil, ErrUnknown
@@ -133,14 +133,14 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		}
 	}
 	var answers []answer
-	var passes []func() // each logs why a source does not know the user; called only if none does
+	var passes []func() // each logs why a source does not know the user; called only if no source knows the user
 	list := s.all()
 	for i, m := range list {
 		if m.ignores(l) {
 			continue
 		}
 		among := len(list) - i
-		if m.kind == ofCluster { // the cluster is slow only for its own users, and then no other source is asked
+		if m.kind == ofCluster { // give it all the time: it is slow only for its own users, and then no later source is asked
 			among = 1
 		}
 		limited, cancel := shareDeadline(ctx, among)
@@ -156,7 +156,7 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 		}
 		if name := a.grant.User; name != "" && (local(name) || asked && l.Cluster.Knows(name)) {
 			m.logRefusal(l, because(ErrWrong, "user %q is in users.toml or in the cluster", name))
-			return nil, ErrWrong // a token may name anybody
+			return nil, ErrWrong // a token can name any user, and must not take over a local user's name
 		}
 		for _, a := range answers {
 			a.remember()
@@ -177,7 +177,7 @@ func shareDeadline(ctx context.Context, n int) (context.Context, context.CancelF
 	return context.WithCancel(ctx)
 }
 
-// Status returns what each source has done.
+// Status returns the counters of each source.
 func (s *Sources) Status() []Status {
 	list := s.all()
 	all := make([]Status, len(list))
@@ -187,7 +187,7 @@ func (s *Sources) Status() []Status {
 	return all
 }
 
-// Close closes all connections, after Run.
+// Close closes all connections. Call it after Run has returned.
 func (s *Sources) Close() {
 	if s != nil {
 		closeAll(slices.Concat(s.all(), s.replaced))

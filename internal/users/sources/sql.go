@@ -17,13 +17,13 @@ type sqlTable struct {
 	Common
 	Server
 	Database      string        `toml:"database"`
-	Preset        string        `toml:"preset"`       // the broker whose schema the database has
-	UserQuery     string        `toml:"user-query"`   // overrides the preset's
-	RightsQuery   string        `toml:"rights-query"` // overrides the preset's; without either, the source's default decides
+	Preset        string        `toml:"preset"`       // the broker whose schema the database uses: emqx or comqtt
+	UserQuery     string        `toml:"user-query"`   // overrides the preset's query for a user
+	RightsQuery   string        `toml:"rights-query"` // overrides the preset's query for rights; with neither, the setting default applies
 	HashAlgorithm HashAlgorithm `toml:"password-hash-algorithm"`
 }
 
-// presets are queries for the tables that the documentation of other brokers has.
+// presets holds the queries for the database schemas that other brokers document.
 var presets = map[string]struct{ user, rights string }{
 	"": {},
 	"emqx": {
@@ -39,22 +39,22 @@ var presets = map[string]struct{ user, rights string }{
 // dialect has the differences between SQL databases.
 type dialect struct {
 	port             string
-	parameter        func(n int) string // how a query refers to its nth parameter
+	parameter        func(n int) string // returns the placeholder for the nth parameter of a query
 	connector        func(c *sqlTable, at *endpoint) (driver.Connector, error)
-	invalidParameter func(err error) bool // whether a parameter is invalid for its column, which means that no row matches
+	invalidParameter func(err error) bool // reports whether a parameter was invalid for its column, so that no row can match
 }
 
-// sqlDatabase is asked with the operator's queries.
+// sqlDatabase is an SQL database that is queried with the operator's queries.
 type sqlDatabase struct {
 	*dialect
 	db        func() *sql.DB // opens the database on the first call
 	table     *table
 	users     *query
 	rightsOf  *query // nil if there is no query for rights
-	certified bool   // it is asked about clients with a certificate
+	certified bool   // the database is also asked about clients that log in with a certificate
 }
 
-// source makes a source.
+// source opens the source that a TOML table describes.
 func (d *dialect) source(t *table) (Source, error) {
 	c, err := decode[sqlTable](t)
 	if err != nil {
@@ -94,7 +94,7 @@ func (d *dialect) source(t *table) (Source, error) {
 		db, most := sql.OpenDB(connector), cmp.Or(c.MaxRequests, defaultRequests)
 		db.SetMaxOpenConns(most)
 		db.SetMaxIdleConns(most)
-		db.SetConnMaxIdleTime(30 * time.Second) // firewalls forget connections
+		db.SetConnMaxIdleTime(30 * time.Second) // firewalls silently drop idle connections
 		return db
 	})
 	return &stored{database: s, algorithm: algorithm, log: t.log}, nil
@@ -157,7 +157,7 @@ func (t *table) query(key, text string, parameter func(n int) string, columns []
 	}
 	for _, at := range placeholder.FindAllStringIndex(text, -1) {
 		if strings.Count(text[:at[0]], "'")%2 == 1 {
-			return nil, t.fail(key, "write %s without quotes: it is not a part of the text", text[at[0]:at[1]])
+			return nil, t.fail(key, "write %s without quotes: it is passed as a parameter", text[at[0]:at[1]])
 		}
 	}
 	q := &query{key: key, columns: columns}
@@ -169,7 +169,7 @@ func (t *table) query(key, text string, parameter func(n int) string, columns []
 	case len(q.parameters) == 0:
 		return nil, t.fail(key, "the query has no placeholder such as ${username}, and would be the same for every client")
 	case slices.Contains(q.parameters, "${password}"):
-		return nil, t.fail(key, "the password stays here; select password_hash, which it is compared with")
+		return nil, t.fail(key, "the password is never sent to the database; select password_hash, and the node compares them")
 	}
 	return q, nil
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// database has users, with the hashes of their passwords, and their rights.
+// database is a store of users, their password hashes and their rights.
 type database interface {
 	// user returns a user's fields, or nil for an unknown user. The fields are EMQX's password_hash, salt and is_superuser, Comqtt's allow,
 	// and username if the database may spell the name differently.
@@ -27,7 +27,7 @@ type database interface {
 	Close()
 }
 
-// fields are what a row or a record has. Null is "".
+// fields holds the columns of a row or record, by name. A null value is "".
 type fields map[string]string
 
 // stored is a source that checks passwords against the hashes of a database.
@@ -118,7 +118,7 @@ func (g *Grant) addStored(rights []fields, who *subject) error {
 	add := g.addRow
 	if len(rights) > 0 && rights[0]["access"] != "" {
 		add = g.addAccess
-		slices.SortFunc(rights, func(a, b fields) int { // the longest match decides; at equal length, wildcards come last
+		slices.SortFunc(rights, func(a, b fields) int { // the longest topic comes first; at equal length, wildcards come last
 			return cmp.Or(len(b["topic"])-len(a["topic"]), strings.Compare(b["topic"], a["topic"]))
 		})
 	}
@@ -130,7 +130,7 @@ func (g *Grant) addStored(rights []fields, who *subject) error {
 	return nil
 }
 
-// addAccess adds a right of Comqtt: 0 is none, 1 to subscribe, 2 to publish, and 3 both.
+// addAccess adds a rule in Comqtt's form. Its field access is 0 for no access, 1 to subscribe, 2 to publish, and 3 for both.
 func (g *Grant) addAccess(r fields, who *subject) error {
 	access, err := strconv.ParseUint(r["access"], 10, 2)
 	if err != nil {
@@ -144,7 +144,7 @@ func (g *Grant) addAccess(r fields, who *subject) error {
 		g.add(users.Rule{Allow: access&2 != 0, Publish: true, Filter: r["topic"]}, who))
 }
 
-// addRow adds a right of EMQX.
+// addRow adds a rule in EMQX's form.
 func (g *Grant) addRow(row fields, who *subject) error {
 	if row["action"] == "" {
 		return errors.New("it has no action")
@@ -160,10 +160,10 @@ func (g *Grant) addRow(row fields, who *subject) error {
 // HashAlgorithm has the settings, named as in EMQX, for password hashes that do not name their own algorithm.
 type HashAlgorithm struct {
 	Name         string  `toml:"name"`          // plain, md5, sha, sha256, sha512, pbkdf2, bcrypt; Comqtt also has hmac-sha1, hmac-sha256, hmac-sha512
-	SaltPosition string  `toml:"salt-position"` // prefix, the default, suffix or disable
-	MacFun       string  `toml:"mac-fun"`       // of pbkdf2: md5, sha, sha224, sha256, sha384 or sha512
-	Iterations   int     `toml:"iterations"`    // of pbkdf2
-	Key          *Secret `toml:"key"`           // of hmac-sha1 and so on
+	SaltPosition string  `toml:"salt-position"` // prefix (the default), suffix or disable
+	MacFun       string  `toml:"mac-fun"`       // for pbkdf2: md5, sha, sha224, sha256, sha384 or sha512
+	Iterations   int     `toml:"iterations"`    // for pbkdf2
+	Key          *Secret `toml:"key"`           // for the hmac algorithms
 }
 
 func (h *HashAlgorithm) read(t *table) (a passwords.Algorithm, err error) {

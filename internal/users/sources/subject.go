@@ -17,10 +17,10 @@ import (
 // clients.
 type subject struct {
 	*Login
-	user       string         // as the source names it; "" is Login.User
-	client     string         // the id that the source gives the client; "" is Login.ClientID
-	zone       string         // the zone that the source gives the client; "" is defaultZone
-	attributes map[string]any // client_attrs
+	user       string         // the user name according to the source; "" means Login.User
+	client     string         // the client id according to the source; "" means Login.ClientID
+	zone       string         // the client's EMQX zone according to the source; "" means defaultZone
+	attributes map[string]any // the source's client_attrs, for ${client_attrs.NAME}
 }
 
 // defaultZone is the zone that EMQX gives a client unless it is configured otherwise.
@@ -56,10 +56,10 @@ func (s *subject) fill(filter string) (string, error) {
 	return filled, cmp.Or(unknown, unfit)
 }
 
-// looksLikeName matches values that users.Rule could take for its own placeholders, alone or with what follows them.
+// looksLikeName matches values that users.Rule could take for the placeholders %u and %c. A final % counts, since u or c may follow it.
 var looksLikeName = regexp.MustCompile(`%([uc]|$)`)
 
-// value returns what a placeholder stands for, or "" if the client has no such thing.
+// value returns the value of a placeholder, or "" if the client has none. The result known is false for an unsupported placeholder.
 func (s *subject) value(name string) (value string, known bool) {
 	attribute, isAttribute := strings.CutPrefix(name, "client_attrs.")
 	switch {
@@ -78,8 +78,8 @@ func (s *subject) value(name string) (value string, known bool) {
 	return "", false
 }
 
-// conditions limit an entry of an access list to some clients. EMQX's listener and listener_re are not supported, since listeners have
-// other names here.
+// conditions limit an entry of an access list to some clients. EMQX's conditions listener and listener_re are not supported, since FoxMQ's
+// listeners have other names.
 type conditions struct {
 	UserPattern   *string `json:"username_re,omitempty"`
 	ClientPattern *string `json:"clientid_re,omitempty"`
@@ -126,7 +126,7 @@ type template string
 
 var placeholder = regexp.MustCompile(`\$\{[^}]*\}`)
 
-// values has what each placeholder stands for.
+// values maps each placeholder to a function that returns its value for a login.
 var values = map[string]func(l *Login) string{
 	"${clientid}": func(l *Login) string { return l.ClientID },
 	"${username}": func(l *Login) string { return l.User },
@@ -156,7 +156,7 @@ func (t template) check() error {
 	return nil
 }
 
-// fill returns the text for a login. What a client has typed is not searched for placeholders.
+// fill replaces the placeholders by a login's values. Placeholders within those values, which come from the client, are not replaced.
 func (t template) fill(l *Login) string {
 	return placeholder.ReplaceAllStringFunc(string(t), func(name string) string { return values[name](l) })
 }

@@ -44,14 +44,14 @@ type kind struct {
 // Common has the settings that all types of sources have. Their tables embed it.
 type Common struct {
 	Type        string `toml:"type"`
-	Name        string `toml:"name"`         // in the log, the status and metrics; default: the type
-	Default     string `toml:"default"`      // if no rule matches: "deny", the default, or "allow"
-	Cache       Time   `toml:"cache"`        // how long an answer holds for the same login
-	Timeout     Time   `toml:"timeout"`      // for an answer
+	Name        string `toml:"name"`         // shown in the log, the status and metrics; default: the type
+	Default     string `toml:"default"`      // applies if no rule matches: "deny" (the default) or "allow"
+	Cache       Time   `toml:"cache"`        // how long an answer is reused for an identical login
+	Timeout     Time   `toml:"timeout"`      // how long to wait for an answer
 	MaxRequests int    `toml:"max-requests"` // concurrent requests
 }
 
-// Time is a duration in a table: a text as in other settings, such as "90s".
+// Time is a duration in a source's settings. It is written as in other settings, such as "90s".
 type Time time.Duration
 
 // UnmarshalText implements encoding.TextUnmarshaler.
@@ -70,10 +70,10 @@ const (
 	maxRequests     = 1024
 )
 
-// table is one [[source]] in a file.
+// table is one [[source]] table of the settings file.
 type table struct {
 	file string
-	data []byte // the file with all other lines empty
+	data []byte // the file's text, with all lines outside this table blanked so that line numbers are kept
 	log  *zap.Logger
 
 	origin strings.Builder // all input that the source was opened with; a reload keeps the source if this is unchanged
@@ -107,7 +107,7 @@ func split(file string, data []byte) (all []*table, others map[string]any, err e
 	}
 	delete(others, config.SourcesKey)
 	lines := bytes.SplitAfter(data, []byte{'\n'})
-	copied := 0 // lines that the last table has
+	copied := 0 // how many lines the data of the current table has so far
 	for _, e := range tomlfile.Expressions(data) {
 		if e.Path[0] != config.SourcesKey {
 			continue
@@ -163,7 +163,7 @@ func (t *table) build() (*managed, error) {
 		return nil, t.fail("timeout", "want a time from %v to %v", minTimeout, maxTimeout)
 	case c.MaxRequests < 1 || c.MaxRequests > maxRequests:
 		return nil, t.fail("max-requests", "want a number from 1 to %d", maxRequests)
-	case name == ofCluster: // it has no server to protect, and slow password checks must not block logins that need none
+	case name == ofCluster: // no limits: there is no server to protect, and slow password checks must not block other logins
 		c.Timeout, c.MaxRequests = Time(math.MaxInt64), math.MaxInt32
 	}
 	return &managed{
@@ -173,7 +173,7 @@ func (t *table) build() (*managed, error) {
 	}, nil
 }
 
-// Secret is where a secret is: in a file, or in a variable of the environment.
+// Secret names the location of a secret: a file, or an environment variable.
 type Secret struct {
 	File     string `toml:"file"`
 	Variable string `toml:"variable"`
