@@ -35,7 +35,7 @@ func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done 
 	}
 	s.large <- struct{}{}
 	control, due := http.NewResponseController(w), time.Now().Add(largeBodyTimeout)
-	_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // these fail only for in-process calls, which need no deadline
+	_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // errors mean an in-process call: no deadline needed
 	return func() { <-s.large }
 }
 

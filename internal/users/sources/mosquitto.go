@@ -15,7 +15,7 @@ type mosquittoTable struct {
 	PasswordFile   string            `toml:"password-file"`
 	ACLFile        string            `toml:"acl-file"`        // default: everything is allowed
 	Version        mosquitto.Version `toml:"version"`         // the Mosquitto release whose pattern rules apply; default: 2.0
-	AllowAnonymous bool              `toml:"allow-anonymous"` // admit clients without a user name; the ACL lines before the first "user" line apply
+	AllowAnonymous bool              `toml:"allow-anonymous"` // admit clients without a name; ACL lines before any "user" line apply
 }
 
 // mosquittoSource checks logins against Mosquitto's password file and ACL file.

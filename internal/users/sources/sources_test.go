@@ -220,7 +220,7 @@ func TestMistakesInTheFile(t *testing.T) {
 		sql + "preset = 'mosquitto'\n":                                            ":4: source: preset: want emqx or comqtt",
 		sql + "rights-query = 'SELECT 1'\n":                                       ":4: source: rights-query: the query has no placeholder",
 		sql + "rights-query = \"SELECT '${username}'\"\n":                         ":4: source: rights-query: write ${username} without quotes",
-		sql + "rights-query = 'SELECT ${password}'\n":                             ":4: source: rights-query: the password stays here",
+		sql + "rights-query = 'SELECT ${password}'\n":                             ":4: source: rights-query: the password is never sent to the database",
 		sql + "rights-query = 'SELECT ${user}'\n":                                 ":4: source: rights-query: unknown placeholder ${user}",
 		sql + "password-hash-algorithm = { name = 'rot13' }\n":                    `:4: source: password-hash-algorithm: unknown password algorithm "rot13"`,
 		sql + "password-hash-algorithm = { name = 'pbkdf2', mac-fun = 'sha' }\n":  ":4: source: password-hash-algorithm: PBKDF2 needs",
