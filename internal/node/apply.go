@@ -31,8 +31,8 @@ func (n *Node) newApplier(c Consumer) *applier.Applier {
 
 func (n applierNode) Ended() bool { return n.ended() }
 
-// Watch copies what the loop needs to know about the state machine into atomic fields. It handles the results of the node's own
-// commands last, because those let the loop submit new ones.
+// Watch copies the values that the consensus loop needs from the state machine into atomic fields. It handles the results of the node's own
+// commands last, because the loop may then submit new commands, and must see the new values when it does.
 func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
 	n.levels.setLevel(m.Level())
 	if n.cfg.Clock.Agreed(m.Time()) {
@@ -44,8 +44,8 @@ func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
 	n.handleOwnResults(results)
 }
 
-// Vote votes on the state after a round with a snapshot. If the round begins a segment of the log, the state is also given to the
-// checkpointer. If the next list of members is decided, the hashgraph of the current list ends instead.
+// Vote votes on the state after a round with a consensus snapshot. If a new log segment begins after the round, Vote also passes the state
+// to the goroutine that writes checkpoints. If the next list of members is decided, Vote ends the current hashgraph instead.
 func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	if next := a.Machine().Poll().Decided; next != nil {
 		n.switcher.endGraph(a, next)
@@ -67,11 +67,11 @@ func (n applierNode) Vote(a *applier.Applier, s *applier.Stage) {
 	if j.full {
 		a.Machine().EachRecord(func(key, value []byte) { j.changes[string(key)] = value })
 	}
-	n.checkpointer.jobs <- j // does not block: the checkpointer is idle whenever a checkpoint is due
+	n.checkpointer.jobs <- j // does not block: a checkpoint only becomes due while the checkpointer is idle
 }
 
-// nextEpochStart returns the position and the consensus snapshot with which the next epoch (a new hashgraph) would begin if it began
-// now. Its round is the next one at which members vote, so that they can certify it.
+// nextEpochStart returns the position and the consensus snapshot with which the next epoch (a new hashgraph) would begin if it began now.
+// Their round number is rounded up to the next round at which members vote, so that the members can certify the position.
 func (n *Node) nextEpochStart(a *applier.Applier) (*checkpoint.Position, *driver.Snapshot) {
 	a.Collect()
 	round, time := a.Round()

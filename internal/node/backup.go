@@ -13,13 +13,13 @@ import (
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 )
 
-// A backup waits orderedWithin for the cluster to order a transaction, and then checkpointWithin for a checkpoint. Checkpoints can
-// be 10 s apart.
+// A backup waits up to orderedWithin for the cluster to order a transaction, and then up to checkpointWithin for a checkpoint. Checkpoints
+// can be 10 s apart.
 const orderedWithin, checkpointWithin = 10 * time.Second, time.Minute
 
-// Backup writes a backup of the cluster: the next checkpoint that enough members have signed and that contains everything that was
-// acknowledged on any node before the call. If there is none in time, nothing is written. After any other error the backup is
-// incomplete, and package backup refuses it.
+// Backup writes a backup of the cluster. It uses the first checkpoint that enough members have signed and that contains everything that was
+// acknowledged on any node before the call. If no such checkpoint appears in time, nothing is written. After any other error the backup is
+// incomplete, and package backup refuses to read it.
 func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	if n.cfg.Disk == nil {
 		return errNothing

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// barrier receives the result of a command when that has been applied on this node.
+// barrier is a channel that receives the result of a command once the command has been applied on this node.
 type barrier chan commandResult
 
 type commandResult struct {
@@ -49,9 +49,8 @@ func (n *Node) completeBarrier(b barrier, r *replica.Result) {
 	n.barriers.Add(-1)
 }
 
-// Drain waits until this node has applied everything that was submitted here, or acknowledged on any node, before the call. A copy
-// of the data directory, taken after the node stops, then contains all of it. Drain returns early without a quorum, or when ctx is
-// done.
+// Drain waits until this node has applied everything that was submitted here, or acknowledged on any node, before the call. If the node is
+// then stopped, a copy of its data directory contains all of that. Drain returns early if there is no quorum, or when ctx is done.
 func (n *Node) Drain(ctx context.Context) {
 	_ = n.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // this no-op is ordered after all earlier transactions
 	for count := 1; count > 0 && n.Quorum(); count, _ = n.pool.Load() {

@@ -40,7 +40,7 @@ type checkpointer struct {
 	busy        atomic.Bool                        // a checkpoint is being made; set by the loop, reset by the checkpointer
 	manyChanges atomic.Bool                        // the changes that wait for a checkpoint have reached maxChangedBytes; set by the applier
 	took        atomic.Int64                       // how long the last checkpoint took to write, in ns
-	purged      atomic.Uint64                      // the round up to which the driver is to drop events; set by the purger, reset by the loop
+	purged      atomic.Uint64                      // the driver should drop events up to this round; set by the purger, reset by the loop
 }
 
 // run writes checkpoints until ctx is done.
@@ -65,13 +65,13 @@ func (c *checkpointer) run(ctx context.Context) {
 				purger.committed(j.base)
 			} else {
 				c.unwritten = j.changes
-				return // the node stops, and nothing may be purged after a commit that may have failed
+				return // the node is stopping; the purger must not run after a commit that may have failed
 			}
 		}
 	}
 }
 
-// returnUnwritten merges the changes that were not written into the map later, whose newer values win. Call it after run has returned.
+// returnUnwritten adds the changes that were never written to the given map, except for keys already in it. Call it after run returns.
 func (c *checkpointer) returnUnwritten(later map[string][]byte) {
 	if len(c.jobs) > 0 {
 		c.unwritten = (<-c.jobs).changes
@@ -86,8 +86,8 @@ func (c *checkpointer) returnUnwritten(later map[string][]byte) {
 // checkEvery is how often the checkpointer calls forceIfNeeded and checks for erased messages to purge from the log.
 const checkEvery = time.Second
 
-// forceIfNeeded makes the cluster decide rounds if the state on disk is damaged or many changes wait in memory, because an idle
-// cluster writes no checkpoints. It returns the time until the next check.
+// forceIfNeeded submits a no-op if the state on disk is damaged or many changes wait in memory. Both need a checkpoint, and an idle cluster
+// decides no rounds and so writes no checkpoints. It returns the time until the next check.
 func (c *checkpointer) forceIfNeeded() time.Duration {
 	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.manyChanges.Load() {
 		return checkEvery
@@ -121,8 +121,8 @@ func (c *checkpointer) write(ctx context.Context, j *checkpointJob) bool {
 	}
 }
 
-// failed handles a checkpoint that could not be written. No checkpoint can be added to a damaged state file. So if the cluster
-// tolerates a missing member, the node stops; its data directory is then set aside, and the state is fetched from the peers.
+// failed handles a checkpoint that could not be written. Retrying is useless if the state file is damaged. In that case the node stops,
+// provided that the cluster tolerates a missing member; its data directory is then moved away, and the state is fetched from the peers.
 func (c *checkpointer) failed(err error) {
 	n := c.node
 	if damage := (*store.CorruptError)(nil); errors.As(err, &damage) && n.ballots.Faults > 0 {
@@ -139,7 +139,7 @@ func (c *checkpointer) pause() int64 {
 	return min(max(checkpointShare*c.took.Load(), checkpointInterval), checkpointLongest)
 }
 
-// lastIsCertified reports whether a peer would accept the last checkpoint, which must exist.
+// lastIsCertified reports whether the last checkpoint has enough votes for a peer to accept it. There must be a last checkpoint.
 func (c *checkpointer) lastIsCertified() bool {
 	kept := c.last.Load()
 	return c.node.ballots.AtLeast(c.node.voter.fallbackVotes(), kept.Round, kept.Digest) != nil

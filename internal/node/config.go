@@ -18,7 +18,7 @@ import (
 
 // Config configures a node. Self, Keys, Key and Domain must be set.
 type Config struct {
-	Syncs bool // each own event waits until the disk has it
+	Syncs bool // the node syncs each event that it creates to disk before it continues
 
 	Self   int                // this node's index in Keys; -1: look it up by Key, which need not be in Keys
 	Keys   []*ecdsa.PublicKey // the founding members' keys, in the order of their address book
@@ -34,30 +34,30 @@ type Config struct {
 	Past   string        // where this node's earlier data was, if Disk is empty; "": it never had any
 	Policy driver.Policy // zero: the driver's defaults
 	Limits driver.Limits // zero: the driver's defaults
-	// History records what is applied; nil: nothing does.
+	// History records the applied transactions; nil: they are not recorded.
 	History History
-	// NodeTimeout is how long a peer with clients may be unreachable before this node suspects it to be dead; 0: never.
+	// NodeTimeout is how long a peer with clients may be unreachable before this node reports it as possibly dead; 0: no limit.
 	NodeTimeout time.Duration
-	// RiseAfter is how long the cluster waits before it raises the machine level, once all members support a higher one. With 0,
-	// this node keeps the level from being raised.
+	// RiseAfter is how long the cluster waits before it raises the machine level, once all members support a higher one. If it is 0, this
+	// node keeps the level from being raised.
 	RiseAfter time.Duration
 	// Highest is the highest machine level that this node supports; 0: level.Highest.
 	Highest uint64
 	// Risen is called with the state machine's level whenever it is raised, and after a start above the first level. It must not
 	// block.
 	Risen func(level uint64)
-	// Prove submits a no-op (replica.Tick) after the start and whenever a peer connects or disconnects, so that Ready knows that the
-	// cluster orders this node's transactions. Without it Ready relies on connections and on what clients submit.
+	// Prove makes the node submit a no-op (replica.Tick) after the start and whenever a peer connects or disconnects, so that Ready knows
+	// whether the cluster orders this node's transactions. Without it, Ready relies on connections and on the clients' commands.
 	Prove bool
 	// KeyInUse reports whether another process has authenticated with this node's key since the start; nil: unknown.
 	KeyInUse func() bool
-	// PoolBytes bounds what was submitted here and is not applied yet, each transaction counting its bytes and 256
-	// more; default 64 MiB, which is at most 262,144 transactions.
+	// PoolBytes limits the transactions that were submitted here and are not applied yet. Each counts as its size plus 256 bytes. The default
+	// is 64 MiB, which is at most 262,144 transactions.
 	PoolBytes int
 	// Clock tells the time. If it is nil, the node uses a clock that starts at the system time and stores nothing.
 	Clock *clock.Clock
-	// Now is overwritten with Clock.Now. If Clock is nil, Now may be set to the clock's only time source: ns since 1970, without
-	// jumps.
+	// Now is overwritten with Clock.Now. If Clock is nil, the caller may set Now, and the new clock uses it as its only time source. It must
+	// return ns since 1970, and must not jump.
 	Now    func() int64
 	Logger *zap.Logger // nil: silent
 }

@@ -10,14 +10,14 @@ import (
 
 // Disk stores events and checkpoints. *store.Store implements it.
 type Disk interface {
-	// SetLevel marks the data directory, before it returns, so that releases that do not support the machine level refuse to open it.
+	// SetLevel durably marks the data directory, so that releases that do not support the machine level refuse to open it.
 	SetLevel(level uint64) error
 	// SetEpoch(true) does the same for releases without epochs. SetNotes stores the encoded epoch.Notes. Both are durable when they
 	// return.
 	SetEpoch(later bool) error
 	SetNotes(notes []byte) error
-	// Append writes records to the log. After an error none of them is stored, and they may be appended again. Records that are not
-	// urgent can be lost in a power failure until the next urgent ones are written.
+	// Append writes records to the log. After an error none of them is stored, and they may be appended again. Urgent records are this node's
+	// own events. Other records can be lost in a power failure until the next urgent ones are written.
 	Append(records []store.Record, urgent bool) error
 	// Sync returns when everything appended is durable.
 	Sync() error
@@ -29,8 +29,8 @@ type Disk interface {
 	Trim()
 	// Damaged reports whether the state on the disk is known to need a full checkpoint.
 	Damaged() bool
-	// Purge removes everything older than the last checkpoint, and stores mark (an erasure's index) for Purged. Aside lists the
-	// directories into which unusable data was moved; Purge does not touch them.
+	// Purge removes everything older than the last checkpoint, and stores mark, the index of the transaction that erased a message. Purged
+	// returns the last mark. Aside lists the directories into which unusable data was moved; Purge does not touch them.
 	Purge(ctx context.Context, mark uint64) error
 	Purged() uint64
 	Aside() []string
@@ -43,8 +43,8 @@ type Archive interface {
 	// View returns the last checkpoint. NewImport collects a checkpoint that is being fetched.
 	View() (*store.View, error)
 	NewImport(identity []byte) (*store.Import, error)
-	// State calls f with the records of the last checkpoint. Replay calls it with the log after that checkpoint, and Old with what
-	// is left of the log before it. The oldest records come first.
+	// State calls f with the records of the last checkpoint. Replay calls f with the log after that checkpoint, and Old with the remaining
+	// log before it. The log's oldest records come first.
 	State(f func(key, value []byte) error) error
 	Replay(f func(record []byte) error) error
 	Old(f func(record []byte) error) error

@@ -32,7 +32,7 @@ var (
 	ErrHistories = recovery.ErrHistories
 )
 
-// openEpoch determines the node's epoch. That is the epoch of its data or, if it has none, the latest one in the epoch.Notes on disk.
+// openEpoch determines the node's epoch: the epoch of its checkpoint or, if it has no data, the latest epoch in the epoch.Notes on disk.
 func (n *Node) openEpoch() (err error) {
 	if n.cfg.Disk == nil {
 		return nil
@@ -42,7 +42,7 @@ func (n *Node) openEpoch() (err error) {
 	if n.notes, err = epoch.DecodeNotes(r.Notes); err != nil {
 		return err
 	}
-	if r.Copied { // the store reports this only once
+	if r.Copied { // a copied directory may lack own events; record that now, since the store reports it only once
 		n.notes.Forgotten = true
 		if err := n.writeNotes(&n.notes); err != nil {
 			return err
@@ -61,7 +61,7 @@ func (n *Node) openEpoch() (err error) {
 	return nil
 }
 
-// Epoch returns the number of the current epoch and the domain of its events.
+// Epoch returns the number of the current epoch and its domain, the hash that binds the signatures of events to that epoch.
 func (n *Node) Epoch() (number uint64, domain event.Domain) { return n.epoch, n.domain }
 
 // lacksState reports whether the node lacks the state with which the current epoch began. It must then fetch a checkpoint first.
@@ -112,8 +112,8 @@ func (n *Node) writeEpochStart(a *applier.Applier, p *checkpoint.Position, base 
 	return nil
 }
 
-// writeNotes stores the epoch notes on disk. SetEpoch keeps releases that do not support epochs from opening the data directory: they
-// would make events in an epoch that has ended.
+// writeNotes stores the epoch notes on disk. It first calls SetEpoch, which keeps releases that do not support epochs from opening the data
+// directory: they would make events in an epoch that has ended.
 func (n *Node) writeNotes(notes *epoch.Notes) error {
 	if err := n.cfg.Disk.SetEpoch(notes.Sealed || notes.Number() > 0); err != nil {
 		return err
@@ -136,8 +136,8 @@ func (n *Node) newRecovery() *recovery.Coordinator {
 // maxEmptySnapshot bounds the encoded size of a consensus snapshot without events, in bytes.
 const maxEmptySnapshot = 4 << 10
 
-// newClusterRound returns the round of the last checkpoint if foxmq restore --new-cluster wrote it, and 0 otherwise. In the first
-// epoch, only such a checkpoint has no events.
+// newClusterRound returns the round of the last checkpoint if the command "foxmq restore --new-cluster" wrote it, and 0 otherwise. In the
+// first epoch, such a checkpoint is the only kind whose consensus snapshot has no events.
 func (n *Node) newClusterRound() uint64 {
 	if n.epoch > 0 || len(n.recovered.Base) > maxEmptySnapshot {
 		return 0
@@ -171,7 +171,7 @@ func (n recoveryNode) ExchangeReports(ctx context.Context, peer int, report []by
 	return answer, transfer.Refused(err, codec.ErrMalformed), err
 }
 
-// Absent returns the members for which this node waits before it founds the cluster.
+// Absent returns the members for which this node waits before it starts a new cluster for the first time ("founds" it).
 func (n *Node) Absent() []int {
 	if p := n.driverStatus.Load(); p != nil {
 		return p.Absent
@@ -179,14 +179,14 @@ func (n *Node) Absent() []int {
 	return nil
 }
 
-// Found lets the node go on without the members that it waits for, and returns them. See recovery.Coordinator.Found.
+// Found lets the node start the cluster without the members that it waits for, and returns those members. See recovery.Coordinator.Found.
 func (n *Node) Found() (without []int, err error) { return n.recovery.Found() }
 
 // foundingPatience is how long a node waits before it logs which members are missing. The nodes of a new cluster seldom start
 // together.
 const foundingPatience = int64(5 * time.Second)
 
-// foundingLog logs once which members a node waits for to found a cluster.
+// foundingLog logs, once, which members must still connect before this node can start a new cluster.
 type foundingLog struct {
 	due  int64 // when to log; 0: the node does not wait
 	done bool

@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// fetchLimit is the total time allowed to the first peer that is asked. A malicious peer could otherwise send at the lowest pace for
-// days.
+// fetchLimit is the total time allowed for a transfer from the first peer that is asked. Without a limit, a malicious peer could keep a
+// transfer going for days by sending very slowly.
 const fetchLimit = 30 * time.Minute
 
 // errTooLong ends a transfer that has exceeded its time limit.
@@ -34,11 +34,11 @@ type fetcher struct {
 	node      *Node
 	wanted    pace.Signal                         // raised when the node lacks events that peers may have on disk
 	installs  chan *installation                  // passes fetched checkpoints to the loop
-	firstPeer int                                 // rotates the order in which peers are asked; only run uses it
+	firstPeer int                                 // which peer is asked first; advances after each attempt; used only by run
 	installed atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
-	progress  atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: none is
-	// fetching is set while the records of a checkpoint are being fetched. A lost node cannot use what its peers gossip, and asking
-	// them for events that they do not have would only delay the transfer.
+	progress  atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: nothing is being fetched
+	// fetching is set while the records of a checkpoint are being fetched. The node does not gossip meanwhile: it cannot use its peers' new
+	// events, and asking them for old events that they no longer have would only delay the transfer.
 	fetching   atomic.Bool
 	readingLog atomic.Bool // a peer's log is being read
 }
@@ -52,7 +52,7 @@ func (f *fetcher) run(ctx context.Context) error {
 			return nil
 		case <-f.wanted:
 		}
-		if f.node.cfg.Disk == nil || f.node.recovery.JustRestored() { // only the operator may replace a restored backup with other data
+		if f.node.cfg.Disk == nil || f.node.recovery.JustRestored() { // a newly restored backup must not be replaced by a peer's data
 			continue
 		}
 		if err := f.fetchFromAny(ctx); err != nil {
@@ -61,14 +61,14 @@ func (f *fetcher) run(ctx context.Context) error {
 	}
 }
 
-// fetchFromAny asks one peer after the other for the missing log, and if the node is still lost then, for a checkpoint. After a
+// fetchFromAny asks one peer after the other for the missing log and then, if the node still cannot catch up, for a checkpoint. After a
 // peer has exceeded the time limit, the next one may take twice as long, since the state may be large.
 func (f *fetcher) fetchFromAny(ctx context.Context) error {
 	defer f.progress.Store(nil)
 	defer func() { f.firstPeer++ }()
 	f.readLogs(ctx)
 	for limit := fetchLimit; f.lost() && ctx.Err() == nil; f.readLogs(ctx) {
-		alone := f.node.whyOutside() != "" && f.node.connected.Load() == 0 // normal for a newcomer until a member admits it
+		alone := f.node.whyOutside() != "" && f.node.connected.Load() == 0 // normal for a joining node until a member lets it connect
 		for _, peer := range f.peersToAsk() {
 			if !f.lost() {
 				break
@@ -138,7 +138,7 @@ func (f *fetcher) lostInState(s driver.State, pending uint64) bool {
 	return s == driver.Lost || n.lacksState() || n.recovery.NeedsCheckpoint()
 }
 
-// active reports whether the node makes events, or is caught up and only held back from making them.
+// active reports whether the node creates events, or has caught up and is only waiting for permission to create them.
 func (n *Node) active() bool {
 	p := n.driverStatus.Load()
 	return p != nil && (p.State == driver.Active || p.State == driver.Waiting)
@@ -230,8 +230,8 @@ type installation struct {
 	done     chan error // capacity 1: receives the result of the installation
 }
 
-// installOnLoop has the loop install a checkpoint. Once the loop has started, installOnLoop waits for it even if ctx is done, because
-// the loop is using the fetched files.
+// installOnLoop passes a checkpoint to the consensus loop for installation. Once the installation has begun, installOnLoop waits for its
+// end even if ctx is done, because the loop is using the fetched files.
 func (f *fetcher) installOnLoop(ctx context.Context, i *installation) error {
 	i.done = make(chan error, 1)
 	select {
@@ -248,9 +248,9 @@ var (
 	errFound     = errors.New("missing events are available from peers again")
 )
 
-// install replaces this node's state with a checkpoint, which takes effect at the next start, and reports whether it did. It
-// runs on the loop, because no event may be made or written meanwhile: an own event that was sent and then forgotten would be
-// made again with the same number. The latest own event is stored with the checkpoint, since peers may not have it.
+// install replaces this node's state with a checkpoint, which takes effect at the next start, and reports whether it did. It runs on the
+// consensus loop, so that no event is made meanwhile. Such an event would be lost with the old log, and the node would later sign another
+// event with the same number. The latest own event is stored with the checkpoint, since peers may not have it.
 func (l *loop) install(i *installation) bool {
 	err := l.installable(i)
 	if err == nil {
@@ -277,7 +277,7 @@ func (l *loop) installable(i *installation) error {
 	return nil
 }
 
-// mute reports whether this node must not send messages. The peers' answers would delay the checkpoint or log that it is reading.
+// mute reports whether this node must not send gossip, because the peers' answers would delay the transfer of a checkpoint or log.
 func (l *loop) mute() bool {
 	switch l.driver.State() {
 	case driver.Active:
@@ -288,7 +288,7 @@ func (l *loop) mute() bool {
 	return l.node.fetcher.readingLog.Load()
 }
 
-// resyncAfterMute resynchronizes all peers once the node is no longer mute.
+// resyncAfterMute tells the driver that messages to all connected peers were lost, once the node may send gossip again (see mute).
 func (l *loop) resyncAfterMute(now int64) {
 	if !l.silent || l.node.fetcher.fetching.Load() || l.node.fetcher.readingLog.Load() {
 		return
@@ -301,8 +301,8 @@ func (l *loop) resyncAfterMute(now int64) {
 	}
 }
 
-// unmute lets this node receive and send again after it has fetched records or read a log. The node is only muted once a peer's
-// answer has begun: no peer may ever answer, and gossip may still bring the missing events.
+// unmute lets this node gossip again after it has fetched records or read a log. Callers stop gossip only once a peer has begun to answer,
+// because it may be that no peer ever answers, and gossip may still bring the missing events.
 func (f *fetcher) unmute() {
 	f.fetching.Store(false)
 	f.readingLog.Store(false)

@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// idleLog is how many bytes of a log may be read without a round being decided. Each event counts idleEach extra bytes, for the
-	// time that it takes to verify its signature.
+	// idleLog is how many bytes of a peer's log this node reads before it gives up, if no round is decided meanwhile. Each event counts
+	// idleEach extra bytes, for the time that it takes to verify its signature.
 	idleLog  = 512 << 20
 	idleEach = 4 << 10
-	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than those it
-	// needs, which happens when gossip has brought newer ones. And it asks for a log again if the last read gained this many rounds.
+	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than those it needs, which
+	// happens when gossip has brought newer ones. It also asks for a log again if the last read advanced it by this many rounds.
 	farBehind = 64
-	// activePatience is how long a node without Config.Prove must be active (see Node.active) before it stops reading a log, in ns.
+	// activePatience is how long, in ns, a node without Config.Prove must have been active (see Node.active) before it stops reading a log.
 	activePatience = int64(time.Second)
 )
 
@@ -49,8 +49,8 @@ func (f *fetcher) readLogs(ctx context.Context) {
 	}
 }
 
-// needsLog reports whether this node lacks events that peers may no longer have in memory: gossip cannot catch it up, or it has
-// installed a checkpoint. After an installation it may seem up to date until a peer's message shows how far behind it is.
+// needsLog reports whether this node lacks events that peers may no longer have in memory: gossip cannot catch it up, or it has just
+// installed a checkpoint. In the second case the driver may not notice the gap until a peer's message shows how far behind it is.
 func (f *fetcher) needsLog() bool {
 	return !f.node.lacksState() && (f.lost() || f.installed.Load())
 }
@@ -78,7 +78,7 @@ func (f *fetcher) readLogUntilCurrent(ctx context.Context, peer int) error {
 	}
 }
 
-// readLog reads the log of a peer to its end, or until this node takes part again.
+// readLog reads the log of a peer to its end, or until this node has caught up.
 func (f *fetcher) readLog(ctx context.Context, peer int) error {
 	n := f.node
 	before := n.driverStatus.Load()
@@ -136,8 +136,8 @@ func (r *logReader) read(ctx context.Context, in *bufio.Reader) error {
 	return ctx.Err()
 }
 
-// caughtUp reports whether this node takes part again. Being active is not enough: a node that is far behind looks active until a
-// peer's message arrives, which can take long under load. The proof is that its transactions are ordered.
+// caughtUp reports whether this node takes part in consensus again. Node.active alone is unreliable: a node that is far behind looks active
+// until a peer's message arrives, which can take long under load. The reliable sign is that the cluster orders its transactions.
 func (r *logReader) caughtUp() bool {
 	n := r.node
 	if !n.active() {

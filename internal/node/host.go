@@ -16,8 +16,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// shared is the state that lasts from the start of a node to its stop. A Node belongs to one list of members. When the members change,
-// the next Node takes over this state and the state machine, so clients only notice a pause.
+// shared is the state that lasts from the start of a node to its stop. A Node value, in contrast, belongs to one list of members. When the
+// members change, the next Node takes over this state and the state machine, so clients only notice a pause.
 type shared struct {
 	network Network // nil: the Node runs without a Host, and its members cannot change
 	pool    *txpool.Pool
@@ -29,14 +29,14 @@ type shared struct {
 
 	proof    proof                    // whether the cluster orders what this node submits
 	level    atomic.Uint64            // the state machine's level
-	deadline atomic.Pointer[deadline] // the state machine's next deadline; nil: it has none
+	deadline atomic.Pointer[deadline] // when the state machine's next timer expires; nil: it has none
 	stale    atomic.Uint64            // count of own events that went stale, that is, will never be ordered
-	disputes atomic.Uint64            // count of votes on which members disagreed
+	disputes atomic.Uint64            // count of rounds in which members voted for different states
 	restored atomic.Bool              // the data on disk has been read
 
 	verdict     atomic.Pointer[liveness.Verdict] // which members do not keep up with the stream; never nil
-	staleNumber atomic.Uint64                    // 1 + the number of the pool's oldest transaction when an own event last went stale
-	probeNumber atomic.Uint64                    // 1 + the pool's number for the last no-op that Probe submitted
+	staleNumber atomic.Uint64                    // 1 + the sequence number of the pool's oldest transaction when an own event last went stale
+	probeNumber atomic.Uint64                    // 1 + the sequence number of the last no-op that Probe submitted
 
 	ticking    atomic.Bool  // a no-op (replica.Tick) is submitted and not applied yet; set by the loop, reset by the applier
 	suspecting atomic.Int32 // replica.Suspect commands not applied yet; raised by the loop, lowered by the applier
@@ -86,10 +86,10 @@ func (h *Host) Run(ctx context.Context, consumer Consumer) error {
 // Node returns the Node of the current list of members.
 func (h *Host) Node() *Node { return h.present.Load() }
 
-// Ready reports whether the node serves clients in full, and if not, why not.
+// Ready reports whether the node can serve clients without restriction. If it cannot, reason says why.
 func (h *Host) Ready() (ready bool, reason string) { return h.Node().Ready() }
 
-// Stalled reports whether ordering has stopped, for lack of a quorum or for good.
+// Stalled reports whether ordering has stopped, either because there is no quorum or permanently because of an error.
 func (h *Host) Stalled() bool { return h.Node().Stalled() }
 
 // Idle reports whether the node has applied all transactions that it knows of.
@@ -101,10 +101,10 @@ func (h *Host) Status() Status { return h.Node().Status() }
 // SystemTime converts a time of the state machine to a time of the system clock.
 func (h *Host) SystemTime(at int64) time.Time { return h.Node().SystemTime(at) }
 
-// Absent returns the members that the node waits for before it founds the cluster.
+// Absent returns the members that the node waits for before it starts a new cluster for the first time ("founds" it).
 func (h *Host) Absent() []int { return h.Node().Absent() }
 
-// Found lets the node go on without the members that it waits for, and returns them.
+// Found lets the node start the cluster without the members that it waits for, and returns those members.
 func (h *Host) Found() (without []int, err error) { return h.Node().Found() }
 
 // LeaveOut records that the operator agrees to raise the machine level without these members.

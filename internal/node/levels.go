@@ -24,10 +24,10 @@ const (
 	askEvery, askSoonest = 5 * time.Second, 500 * time.Millisecond
 	// answerWithin is how long a peer may take to answer.
 	answerWithin = 5 * time.Second
-	// raiseStagger is how much longer each member waits than the one in the slot before it, before it proposes to raise the
-	// level, in ns.
+	// raiseStagger is the delay, in ns, between the turns of two members to propose a higher level. The members take turns in the order of
+	// their positions in the list of members (slots).
 	raiseStagger = int64(15 * time.Second)
-	// startupGrace is how long after the start the log first names the members that keep the level from being raised, in ns.
+	// startupGrace is how long after its start, in ns, a node waits before it logs which members keep the level from being raised.
 	startupGrace = int64(15 * time.Second)
 )
 
@@ -48,7 +48,7 @@ type levels struct {
 	tracker    *level.Tracker   // guarded by mu
 	clocks     []*time.Duration // by slot: how far the member's clock is ahead; nil: unknown; guarded by mu
 	lastLogged string           // the last log line about the next level; guarded by mu
-	unpromised []int            // the slots that gave no promise in the last attempt; guarded by mu
+	unpromised []int            // the slots of members that did not sign the next level when last asked; guarded by mu
 }
 
 func newLevels(n *Node) *levels {
@@ -90,8 +90,8 @@ func (v *levels) run(ctx context.Context) error {
 	return nil
 }
 
-// askAll asks all peers at once. It fails if the cluster is at a level that this program does not support; more peers than can be
-// faulty must say so.
+// askAll asks all peers at once for their levels. It returns an error if the cluster is at a level that this program does not support. It
+// believes that only if more peers report it than can be faulty.
 func (v *levels) askAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -113,7 +113,7 @@ func (v *levels) askAll(ctx context.Context) error {
 	return nil
 }
 
-// ask asks a peer, and reports whether it is at a level that this program does not support.
+// ask asks a peer for its levels, and reports whether the peer is at a level that this program does not support.
 func (v *levels) ask(ctx context.Context, peer int) (beyond bool) {
 	s, err := v.requestLevel(ctx, peer)
 	v.mu.Lock()
@@ -164,7 +164,7 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 	v.mu.Unlock()
 }
 
-// newRise builds the command that raises the level from verified promises. It returns nil if there are too few.
+// newRise builds the command that raises the level. The promises must have been verified. It returns nil if there are too few.
 func newRise(next uint64, promises []*event.LevelPromise) *replica.Rise {
 	rise, latest := &replica.Rise{Level: next}, int64(0)
 	for _, w := range promises {
@@ -204,8 +204,8 @@ func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int
 	return w
 }
 
-// advanceTime submits no-ops (replica.Tick) until a transaction is applied. Promises contain the consensus time, which stands still in
-// an idle cluster.
+// advanceTime submits no-ops (replica.Tick) until a transaction is applied. Promises need a current consensus time, and that time does not
+// advance in an idle cluster.
 func (v *levels) advanceTime(ctx context.Context) bool {
 	before := v.node.applied.Index.Load()
 	for v.node.applied.Index.Load() == before {
@@ -281,8 +281,8 @@ func (v *levels) clockOffsets() []*time.Duration {
 // Level returns the level of the state machine.
 func (b *shared) Level() uint64 { return b.level.Load() }
 
-// LeaveOut records for an hour that the operator agrees to raise the level without these members. It has an effect once the
-// operators of a supermajority of nodes have done the same.
+// LeaveOut records that the operator agrees to raise the level without these members. The agreement lasts an hour, and takes effect once
+// the operators of a supermajority of nodes have given it.
 func (n *Node) LeaveOut(members []int) error {
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	for i, m := range members {

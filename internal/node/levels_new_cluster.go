@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// A new cluster has no data that an older program might need to read. So its machine level (the version of the state machine) is raised
-// at once to the highest that all members support, and its nodes become ready after that. A node that has lost its disk also looks new,
-// but the other members still wait the usual time (Config.RiseAfter) before they raise the level.
+// A new cluster has no data that an older program might need to read. So its machine level (the version of the state machine) is raised at
+// once to the highest that all members support, and its nodes become ready after that. A node that has lost its disk also believes that the
+// cluster is new. That is harmless: the other members still wait the usual time (Config.RiseAfter) before they raise the level.
 
 const (
 	// newClusterWait is how long a node of a newly founded cluster waits for the level to be raised, in ns.

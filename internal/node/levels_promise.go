@@ -16,11 +16,11 @@ import (
 // errNotReady is the answer to a peer that asks too early for this node's promise: its signed consent to raise the machine level.
 var errNotReady = errors.New("this node is not ready for that machine level")
 
-// renewEvery is how long, in consensus time, this node hands out the same promise, so that members verify few signatures.
+// renewEvery is how long, in consensus time, this node reuses a signed promise, so that members have few signatures to verify.
 const renewEvery = level.Lifetime / 4
 
-// signPromise returns this node's signed promise to move to a level, dated at or after the consensus time in the parameter now. It
-// first locks older programs out of the data directory, until the promise expires.
+// signPromise returns this node's signed promise to move to a level. It waits until the consensus time has reached the parameter now.
+// Before it signs, it locks older programs out of the data directory; they stay locked out until the promise expires.
 func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*event.LevelPromise, error) {
 	n := v.node
 	for n.applied.Time.Load() < now {
@@ -47,7 +47,7 @@ func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*even
 	return w, nil
 }
 
-// mayPromise reports whether this node may promise to move to the level, and whose promises it agrees to do without.
+// mayPromise reports whether this node may promise to move to the level. It also returns the members that the operator has left out.
 func (v *levels) mayPromise(next uint64) (without []int, ok bool) {
 	now := v.node.cfg.Now()
 	v.mu.Lock()
@@ -55,7 +55,7 @@ func (v *levels) mayPromise(next uint64) (without []int, ok bool) {
 	return v.tracker.Self(now).Without, v.tracker.Promise(next, now)
 }
 
-// promiseState is what this node has promised. It has its own lock, which is held while the disk is written.
+// promiseState records which level this node has promised. It has its own lock, which is held while the disk is written.
 type promiseState struct {
 	mu       sync.Mutex
 	required uint64              // programs that do not support this level are locked out of the data directory; guarded by mu
@@ -91,9 +91,9 @@ func (v *levels) storeRequired(least uint64) error {
 	return nil
 }
 
-// releaseExpired lets older programs open the data directory again once this node's promise has expired and the level was not raised.
-// After a start the promise's date is unknown, because the disk may have lost the end of the stream. The promise then counts from the
-// first new transaction. If consensus time stands still, a no-op (replica.Tick) is submitted to advance it.
+// releaseExpired lets older programs open the data directory again once this node's promise has expired and the level was not raised. After
+// a restart the promise's time is unknown, because the disk may have lost the end of the stream; its lifetime then counts from the first
+// new transaction. Until the promise has expired, no-ops (replica.Tick) are submitted to advance consensus time.
 func (v *levels) releaseExpired() {
 	n, p := v.node, &v.promise
 	p.mu.Lock()

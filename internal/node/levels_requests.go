@@ -14,14 +14,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// Requests about machine levels; docs/wire.md describes them. The first release does not know them, so a peer that refuses
-// them as malformed supports only level.First.
+// This file has the requests about machine levels; docs/wire.md describes them. FoxMQ's first release does not know them, so a peer that
+// refuses them as malformed supports only level.First.
 
 // maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise (a member's signed consent to a higher level)
 // that lists hundreds of members is shorter.
 const maxLevelAnswer = 4 << 10
 
-// longestDelay bounds how long a peer can postpone its promise with one answer.
+// longestDelay limits the delay (level.Report.In) that a peer can announce before it signs its promise.
 const longestDelay = 365 * 24 * time.Hour
 
 // levelAnswer is a peer's answer about its machine levels and its clock.

@@ -9,8 +9,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// Applied implements liveness.Node. A node does not count as taking part if its oldest transaction was in an event that will never be
-// ordered: it follows the stream, but its own events do not reach the others in time.
+// Applied implements liveness.Node. The result ok is false if the node's oldest waiting transaction was in an event that went stale (will
+// never be ordered). Such a node follows the stream, but its own events do not reach the others in time.
 func (h *Host) Applied() (index uint64, ok bool) {
 	p := h.Node().driverStatus.Load()
 	oldest, waits := h.pool.Oldest()
@@ -21,7 +21,7 @@ func (h *Host) Applied() (index uint64, ok bool) {
 func (h *Host) Waits() time.Duration {
 	oldest, _ := h.pool.Oldest()
 	if count, _ := h.pool.Load(); count == 1 && h.probeNumber.Load() == oldest+1 {
-		return 0 // Probe's no-op does not count, or the members of a slow cluster would make each other call Probe for ever
+		return 0 // ignore Probe's own no-op; otherwise the members of a slow cluster would make each other probe forever
 	}
 	return time.Duration(h.Node().oldestWait())
 }
@@ -59,7 +59,7 @@ func (h *Host) Admits(embedded bool) bool {
 	return h.verdict.Load().Serves(embedded) && (embedded || n.diskErr.Load() == nil || len(n.peers) == 1)
 }
 
-// unresponsive reports whether the peer in that slot does not keep up.
+// unresponsive reports whether the peer at that position in the list of members does not keep up with the stream.
 func (n *Node) unresponsive(slot int) bool {
 	return slices.Contains(n.verdict.Load().Unresponsive, n.list.Members[slot].Number)
 }

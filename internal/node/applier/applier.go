@@ -5,7 +5,7 @@
 //
 // # Concurrency
 //
-// The goroutine that calls Run owns the state machine. Others reach it through Calls, and read how far it has come from Progress.
+// The goroutine that calls Run owns the state machine. Other goroutines access it through Calls, and read its progress from Progress.
 // Before and after Run, the Applier belongs to the goroutine that starts and stops the node.
 package applier
 
@@ -48,15 +48,15 @@ type History interface {
 
 // Node lets the node react to changes of the state. Clients' messages do not pass through it.
 type Node interface {
-	// Ended reports whether this hashgraph has had its last round, because the members change. Later rounds are dropped.
+	// Ended reports whether the current hashgraph has ended because the members are changing. Later rounds are then dropped.
 	Ended() bool
-	// Watch is called with each batch before the Consumer is.
+	// Watch is called with each batch of results, before the Consumer is called.
 	Watch(m *replica.Machine, results []replica.Result)
-	// Vote is called after each round that has a snapshot, also during a replay.
+	// Vote is called after each round on which members vote (Stage.Snapshot is set), also during a replay of the log.
 	Vote(a *Applier, s *Stage)
 }
 
-// Config configures an Applier. All fields must be set; the Consumer only for Run.
+// Config configures an Applier. All fields must be set, except that Consumer is needed only if Run is called.
 type Config struct {
 	List    *membership.List               // the members whose events are applied
 	Self    int                            // this node's member number; -1: it is not a member
@@ -79,14 +79,14 @@ type Applier struct {
 	cfg     Config
 	machine *replica.Machine
 	round   uint64            // the last round that was applied
-	time    int64             // consensus time of that round's last transaction, or of its last event if that is empty
+	time    int64             // consensus time of that round's last transaction, or of its last event if that has no transactions
 	changes map[string][]byte // the records that changed since the last checkpoint
 	changed int               // memory that changes takes, in bytes
 
 	results []replica.Result              // the current batch; elements beyond its length keep their Effects' memory for reuse
 	loans   [batchResults]replica.Publish // memory that the state machine uses for the batch's messages
 	bytes   int                           // size of the transactions in the batch
-	done    int                           // bytes that the events applied since the last batch count for in the Backlog
+	done    int                           // bytes to subtract from the Backlog when the current batch is finished
 	effects []byte                        // the effects of the current event so far, in canonical form
 }
 
@@ -135,7 +135,7 @@ func (a *Applier) applyRounds(ctx context.Context) {
 	}
 }
 
-// applyEvent applies an event's transactions, and adds the event to the hash of the stream. It calls full whenever the batch is full.
+// applyEvent applies an event's transactions, and adds the event to the hash of the stream. It calls full() whenever the batch is full.
 func (a *Applier) applyEvent(o *consensus.Ordered, full func()) {
 	if o.Event.Transactions() == 0 {
 		return
@@ -161,7 +161,7 @@ func (a *Applier) applyEvent(o *consensus.Ordered, full func()) {
 	chain.Store(chain.Load().Next(o, a.machine.Index(), a.effects))
 }
 
-// flush gives the batch to the Consumer, and then serves calls that wait.
+// flush gives the batch of results to the Consumer, and then runs waiting calls (see Calls).
 func (a *Applier) flush() {
 	if len(a.results) > 0 {
 		a.cfg.Pool.Complete(a.results, a.cfg.Self)
@@ -211,8 +211,8 @@ func (a *Applier) Replay(s *Stage) {
 	a.finishRound(s)
 }
 
-// LevelUnsupported reports whether the state machine is at a higher level than this program supports. Then nothing more is applied or
-// voted on.
+// LevelUnsupported reports whether the state machine is at a higher level than this program supports. If so, the node applies no further
+// transactions and casts no further votes.
 func (a *Applier) LevelUnsupported() bool { return a.machine.Level() > level.Highest }
 
 // batchCalls limits the calls served between two batches, because one call may take as long as a batch.
@@ -227,8 +227,8 @@ type call struct {
 	done chan struct{}
 }
 
-// Do runs f between two transactions: every result up to Machine.Index has been given to the Consumer, and no later one. It waits
-// for f to return. It reports false if ctx is done or the channel over is closed before f begins. The applier's own goroutine must not
+// Do runs f between two transactions: every result up to Machine.Index has been given to the Consumer, and no later one. It waits for f to
+// return. It returns false without running f if ctx is done or the channel named over is closed first. The applier's own goroutine must not
 // call it.
 func (c Calls) Do(ctx context.Context, over <-chan struct{}, f func(*Applier)) bool {
 	next := call{f: f, done: make(chan struct{})}

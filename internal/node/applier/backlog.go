@@ -11,7 +11,7 @@ import (
 // Bounds on the backlog, in bytes. Each event counts as its payload plus EventOverhead.
 const (
 	SoftBacklog   = 8 << 20  // at this size, the node stops putting its transactions into events
-	HardBacklog   = 64 << 20 // at this size, the node stops reading its peers' mailboxes
+	HardBacklog   = 64 << 20 // at this size, the node stops reading messages from its peers
 	EventOverhead = 512
 )
 
@@ -22,8 +22,8 @@ type Stage struct {
 	Segment  uint64           // the log segment that begins after the snapshot; 0: none
 }
 
-// Stages pairs the decided rounds in r with their snapshots. The log segment with the given number, unless that is 0, begins after the
-// last snapshot.
+// Stages pairs the decided rounds in r with their snapshots. The argument segment is the number of the log segment that begins after the
+// last snapshot, or 0 if no segment begins there.
 func Stages(r *driver.Ready, segment uint64) []Stage {
 	list := make([]Stage, len(r.Ordered))
 	snapshots := r.Snapshots
@@ -41,20 +41,20 @@ func Stages(r *driver.Ready, segment uint64) []Stage {
 	return list
 }
 
-// Backlog holds the decided rounds that are not applied yet. Adding to it never blocks; instead, the loop accepts less input as it
-// grows.
+// Backlog holds the decided rounds that are not applied yet. Adding to it never blocks; instead, the node's consensus loop accepts less
+// input as the backlog grows.
 //
-// Concurrency: the loop puts, the applier takes, and any goroutine may call Bytes.
+// Concurrency: the consensus loop calls Put, the applier removes rounds, and any goroutine may call Bytes.
 type Backlog struct {
 	ready pace.Signal // raised when there are rounds to take
 	wake  func()      // called without mu held when Bytes has fallen below a bound
 
 	mu     sync.Mutex
 	stages []Stage // guarded by mu
-	bytes  int     // weight of the rounds that are not applied yet; guarded by mu
+	bytes  int     // total size (see weight) of the rounds that are not applied yet; guarded by mu
 }
 
-// NewBacklog returns an empty backlog. It calls wake when it has fallen below one of its bounds.
+// NewBacklog returns an empty backlog. It calls wake whenever its size falls below SoftBacklog or HardBacklog.
 func NewBacklog(wake func()) *Backlog {
 	return &Backlog{ready: pace.NewSignal(), wake: wake}
 }
@@ -84,7 +84,7 @@ func (b *Backlog) take() []Stage {
 	return stages
 }
 
-// Done records that events have been applied that count for that many bytes in the backlog.
+// Done subtracts the size of applied events, in bytes, from the size of the backlog.
 func (b *Backlog) Done(weight int) {
 	b.mu.Lock()
 	before := b.bytes
@@ -98,7 +98,7 @@ func (b *Backlog) Done(weight int) {
 	}
 }
 
-// Bytes returns the weight of the rounds that are decided and not applied yet.
+// Bytes returns the size of the events that are decided and not applied yet, including EventOverhead for each.
 func (b *Backlog) Bytes() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -23,10 +23,10 @@ func (a *Applier) Machine() *replica.Machine { return a.machine }
 // Round returns the last round that was applied, and the consensus time of the last transaction up to there.
 func (a *Applier) Round() (round uint64, time int64) { return a.round, a.time }
 
-// changeOverhead is the memory that one of the Changes takes beside its key and value, in bytes.
+// changeOverhead is the memory that one changed record takes in addition to its key and value, in bytes.
 const changeOverhead = 96
 
-// Collect brings the state machine's hash and the Changes up to date.
+// Collect updates the state machine's hash, and adds the records that have changed to the map that Changes returns.
 func (a *Applier) Collect() {
 	a.machine.Flush(func(key, value []byte) {
 		if a.cfg.Durable {
@@ -39,8 +39,8 @@ func (a *Applier) Collect() {
 	})
 }
 
-// Position returns what members vote on after the round of a consensus snapshot. Call Collect first, unless the state machine has
-// just been loaded.
+// Position returns the description of the state on which members vote after the round of the consensus snapshot base. Call Collect first,
+// unless the state machine has just been loaded.
 func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Position {
 	return &checkpoint.Position{
 		Epoch: epoch, Level: a.machine.Level(), Round: base.Round, Chain: *a.cfg.Progress.Chain.Load(), State: a.machine.Hash(),
@@ -48,14 +48,14 @@ func (a *Applier) Position(epoch uint64, base *driver.Snapshot) *checkpoint.Posi
 	}
 }
 
-// Changes returns the records of the state machine that have changed between the last TakeChanges and the last Collect. A nil value
-// means that the record is gone. The caller may add to them.
+// Changes returns the records of the state machine that have changed between the last TakeChanges and the last Collect. A nil value means
+// that the record was deleted. The caller may add entries to the map.
 func (a *Applier) Changes() map[string][]byte { return a.changes }
 
-// ChangedBytes returns how much memory the Changes take.
+// ChangedBytes returns how much memory the map of changed records takes (see Changes).
 func (a *Applier) ChangedBytes() int { return a.changed }
 
-// TakeChanges returns the Changes for a checkpoint, and forgets them.
+// TakeChanges returns the changed records for a checkpoint, and starts a new, empty map of changes.
 func (a *Applier) TakeChanges() map[string][]byte {
 	taken := a.changes
 	a.changes, a.changed = map[string][]byte{}, 0

@@ -13,8 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 )
 
-// Install puts the backup into the empty store of a member of the same cluster. It records that the member may have signed later
-// events. After an error the store must be deleted. After success it must be opened again to see the backup.
+// Install puts the backup into the empty store of a member of the same cluster. It records that the member may have signed events after the
+// backup. After an error the store must be deleted. After success the store must be reopened before its new data can be read.
 func (f *File) Install(s *store.Store) error {
 	if err := writeNotes(s, f.links, len(f.List.Members)); err != nil {
 		return err
@@ -42,8 +42,8 @@ func (f *File) InstallAnew(s *store.Store, members int) error {
 	return Resettle(s, machine, *f.position, f.base.Time, members)
 }
 
-// Resettle puts a state machine into the empty store of a member of a new cluster with that many members. The parameters p and time are
-// the state machine's position and consensus time.
+// Resettle puts a state machine into the empty store of a member of a new cluster with the given number of members. The parameter p says
+// how far the state machine has applied the stream, and the parameter time is its consensus time.
 func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, time int64, members int) error {
 	machine.Resettle(members)
 	machine.Flush(func(_, _ []byte) {})
@@ -53,7 +53,7 @@ func Resettle(s *store.Store, machine *replica.Machine, p checkpoint.Position, t
 	slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.key, b.key) })
 	base := driver.Beginning(p.Round, time)
 	p.Epoch, p.State, p.Base = 0, machine.Hash(), base.Anchor()
-	if err := writeNotes(s, nil, members); err != nil { // the same backup may have been restored before
+	if err := writeNotes(s, nil, members); err != nil { // the key may have signed events after an earlier restore of the same backup
 		return err
 	}
 	return install(s, &p, &base, nil, func(add func(key, value []byte) error) error {

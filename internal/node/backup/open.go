@@ -20,9 +20,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// File reads a backup. Open has verified everything in the file before the state's records: the members of the cluster that the file
-// names have signed it. The caller then calls exactly one of Skip, Check, Install and InstallAnew. After Install or InstallAnew it
-// calls InstallHistory.
+// File reads a backup. Open has verified the part of the file before the state's records: it is signed by the members of the cluster that
+// the file names. The caller then calls exactly one of Skip, Check, Install and InstallAnew. After Install or InstallAnew it calls
+// InstallHistory.
 //
 // Concurrency: one goroutine at a time, except for Progress.
 type File struct {
@@ -48,7 +48,7 @@ type File struct {
 // maxBook bounds an encoded address book, and maxNotes the notes about epochs, in bytes.
 const maxBook, maxNotes = 1 << 20, 64 << 20
 
-// Open reads a backup up to its records.
+// Open reads and verifies the beginning of a backup, and stops before the state's records.
 func Open(from io.Reader) (*File, error) {
 	var head [len(magic) + 4]byte
 	if _, err := io.ReadFull(from, head[:]); err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -115,8 +115,8 @@ func (f *File) Progress() string {
 // Skip reads the rest of the backup, and returns an error if the file is damaged.
 func (f *File) Skip() error { return f.discard(f.each) }
 
-// Check reads the rest of the backup. It returns an error if the file is damaged, or the records are not those that the members
-// certified.
+// Check reads the rest of the backup. It returns an error if the file is damaged, or if the records do not match the hash that the members
+// signed.
 func (f *File) Check() error { return f.discard(f.eachCertified) }
 
 func (f *File) discard(records checkpoint.Records) error {
@@ -138,8 +138,8 @@ func (f *File) each(use func(key, value []byte) error) error {
 	return err
 }
 
-// InstallHistory reads the rest of the backup, and writes its history to dir. It adds the history in the directory named by the
-// parameter old, as far as that is provably part of the same stream. With empty directory names it only verifies.
+// InstallHistory reads the rest of the backup, and writes its history to dir. The parameter old names a directory with existing history,
+// which is added as far as it is provably part of the same stream. If both names are empty, InstallHistory only verifies the backup.
 func (f *File) InstallHistory(old, dir string) error {
 	m, err := f.outline.Machine(len(f.Founding.Members))
 	if err != nil {

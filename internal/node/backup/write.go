@@ -1,5 +1,5 @@
-// Package backup writes and reads backups of a cluster. A backup is a certified checkpoint with everything that is needed to
-// verify it, and history that leads to that checkpoint; docs/disk.md describes the format.
+// Package backup writes and reads backups of a cluster. A backup has a certified checkpoint, everything that is needed to verify it, and
+// the message history up to that checkpoint; docs/disk.md describes the format.
 package backup
 
 import (
@@ -25,7 +25,7 @@ const (
 	versionHistory = 2
 )
 
-// Source is what a backup is made of, beside the checkpoint.
+// Source holds the contents of a backup other than the checkpoint.
 type Source struct {
 	Founding *addressbook.Book // the address book that the cluster was founded with
 	History  *history.Export   // nil: the backup has no history

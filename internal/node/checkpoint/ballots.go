@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Ballots holds the latest votes of each member on its state.
+// Ballots holds each member's latest votes. A vote is a member's signature on the hash of its state after a round.
 //
 // Concurrency: safe for use by many goroutines.
 type Ballots struct {
@@ -18,7 +18,7 @@ type Ballots struct {
 	Faults int // how many members may be Byzantine
 
 	mu    sync.Mutex
-	votes [][]event.Vote // by slot, sorted by round; guarded by mu
+	votes [][]event.Vote // by the member's position in the list (slot), then by round; guarded by mu
 }
 
 // NewBallots returns Ballots without votes, for the member in slot self of a cluster with that many members.
@@ -76,7 +76,7 @@ func (b *Ballots) Certificate(round uint64, digest [sha256.Size]byte) []event.Vo
 	return b.AtLeast(b.Enough, round, digest)
 }
 
-// AtLeast returns the votes for that state at the round, or nil if their count is below the parameter enough.
+// AtLeast returns the votes for the state with that digest at the round, or nil if there are fewer than the parameter enough demands.
 func (b *Ballots) AtLeast(enough int, round uint64, digest [sha256.Size]byte) []event.Vote {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -114,7 +114,7 @@ type Verdict int
 const (
 	Agreed   Verdict = iota // all votes match, or there are too few to tell
 	Disputed                // a member voted for another state
-	Outvoted                // another state has more votes than this node's, and more than Faults
+	Outvoted                // another state has more votes than this node's state, and more than Ballots.Faults votes
 )
 
 // Judge compares this node's state at the round with those of the others.

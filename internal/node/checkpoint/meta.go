@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// Meta is what is stored beside the records of a checkpoint.
+// Meta is the description of a checkpoint that is stored with its records.
 type Meta struct {
 	Epoch  uint64
 	Level  uint64
@@ -21,7 +21,7 @@ type Meta struct {
 	State  [sha256.Size]byte
 	Tree   leaf.Head         // head of the Merkle tree; stored only from level.Queues on
 	Digest [sha256.Size]byte // digest of the checkpoint's Position
-	Votes  []OwnVote         // this node's votes before the one on this checkpoint
+	Votes  []OwnVote         // this node's votes on earlier rounds
 }
 
 // OwnVote is this node's vote on a round.
@@ -68,7 +68,7 @@ func (m *Meta) Append(dst []byte) []byte {
 
 var errMeta = errors.New("malformed checkpoint metadata")
 
-// DecodeMeta reads what Append wrote. The error wraps store.ErrVersion if a newer program is needed.
+// DecodeMeta decodes the output of Append. The error wraps store.ErrVersion if a newer program is needed.
 func DecodeMeta(b []byte) (*Meta, error) {
 	m, d := &Meta{Level: level.First}, codec.NewDecoder(b, errMeta)
 	number := func() uint64 { return binary.BigEndian.Uint64(d.Fixed(8)) }

@@ -42,7 +42,7 @@ func (o *Offer) Append(dst []byte) []byte {
 // EncodeVotes returns the encoding of votes in which a certificate is stored and sent.
 func EncodeVotes(votes []event.Vote) []byte { return (&event.Message{Votes: votes}).Append(nil) }
 
-// ReadOffer reads what Append wrote. The events in it must be signed for the given domain, which identifies the cluster and epoch.
+// ReadOffer reads the output of Append. The votes in it are decoded for the given domain, which identifies the cluster and epoch.
 func ReadOffer(r *bufio.Reader, domain event.Domain) (*Offer, error) {
 	o := &Offer{}
 	var err error

@@ -16,10 +16,10 @@ import (
 // Records calls f with each record of a state machine, and stops at the first error.
 type Records func(f func(key, value []byte) error) error
 
-// ErrUncertified means that records are not those that the members certified.
+// ErrUncertified means that records do not match the hash that the members signed.
 var ErrUncertified = errors.New("records do not match the signed checkpoint")
 
-// Progress counts what has been read.
+// Progress counts how much of a checkpoint or log has been read.
 type Progress struct {
 	Total uint64 // how much there is to read; at least 1
 	Done  atomic.Uint64
@@ -85,5 +85,5 @@ func (each Records) Machine(members int) (*replica.Machine, error) {
 	return m, err
 }
 
-// errStop ends a walk through records.
+// errStop ends an iteration over records early.
 var errStop = errors.New("enough")

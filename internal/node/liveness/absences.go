@@ -6,12 +6,12 @@ import "time"
 // regularly and had a quorum: a node that hung, or was cut off itself, cannot tell whether its peers were away.
 type Absences struct {
 	Timeout int64   // in ns; 0 turns the checks off
-	checked int64   // time of the last check
+	checked int64   // by position in the list of members: when the member's absence began; 0: it is not absent
 	since   []int64 // by slot: when the member's absence began; 0: it is not absent
 }
 
-// Absences are checked AbsenceChecks times per timeout. They restart from zero if two checks are more than timeout/longestGap
-// apart.
+// Absences are checked AbsenceChecks times per timeout. All measured absences restart from zero if two checks are more than
+// timeout/longestGap apart.
 const (
 	AbsenceChecks = 8
 	longestGap    = 2

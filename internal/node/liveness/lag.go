@@ -8,8 +8,8 @@ import (
 
 // timeline records when the cluster reached which index of the stream, to tell how long a member has been behind.
 //
-// It measures in ordering time, which passes only when the cluster advances, and by at most half the timeout per step. So no member
-// is blamed for time in which nothing could be ordered, or in which this node was suspended.
+// It measures in "ordering time", which passes only when the cluster's index advances, and by at most half the timeout per advance. So no
+// member is blamed for time in which nothing could be ordered, or in which this node was suspended.
 type timeline struct {
 	timeout time.Duration
 	marks   []mark // ascending; only the first may be older than the timeout
@@ -47,9 +47,9 @@ func (t *timeline) lag(index uint64, now time.Time) (ordering, elapsed time.Dura
 	return t.marks[len(t.marks)-1].ordering - t.marks[first].ordering, now.Sub(t.marks[first].at)
 }
 
-// An unresponsive member counts as responsive again when its lag falls below the timeout divided by one of these numbers. With the
-// full timeout as the limit, a member near it would disconnect and admit its clients over and over. A node is stricter with itself, so
-// that its peers consider it responsive before it admits clients.
+// An unresponsive member counts as responsive again when its lag falls below the timeout divided by one of these numbers. If the limit were
+// the full timeout, a member near that limit would disconnect and admit its clients over and over. A node applies the stricter ownRecovery
+// to itself, so that its peers consider it responsive before it admits clients.
 const (
 	peerRecovery = 2
 	ownRecovery  = 4

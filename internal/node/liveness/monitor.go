@@ -5,8 +5,8 @@
 // member is unresponsive if the others have been ahead of it for the node timeout, and have kept ordering meanwhile (lag.go). So
 // nobody is unresponsive in a cluster whose members are all equally slow, or which has no quorum.
 //
-// The result is a Verdict. The node suspects unresponsive and absent peers to be dead, and when a supermajority does so, others take
-// over their work. A node that finds itself unresponsive withdraws: it closes its clients and admits none. A node can also be
+// The result is a Verdict. The node reports unresponsive and absent peers as possibly dead. When a supermajority has reported a peer, other
+// members take over its work. A node that finds itself unresponsive withdraws: it closes its clients and admits none. A node can also be
 // configured to withdraw when it has had no quorum for too long.
 //
 // # Concurrency
@@ -58,11 +58,11 @@ const (
 	longestPause     = time.Second
 )
 
-// Node is what a Monitor needs from the node that it runs on. None of its methods may block.
+// Node is the interface through which a Monitor observes the node that it runs on. None of its methods may block.
 type Node interface {
 	// Applied returns how far the stream is applied, and whether the node gets its own commands ordered.
 	Applied() (index uint64, takesPart bool)
-	// Waits returns for how long none of the commands that were submitted here has been applied. Probe's command does not count.
+	// Waits returns how long commands submitted here have been waiting without any being applied. Probe's command does not count.
 	Waits() time.Duration
 	// Probe submits a command without an effect, unless other commands of this node are waiting to be applied.
 	Probe()
@@ -85,23 +85,23 @@ type Config struct {
 	Log     *zap.Logger
 }
 
-// report is what a member says about itself. The request and the answer each carry one.
+// report describes a member's own progress. Members exchange reports: the request and the answer each carry one.
 type report struct {
-	Index uint64 `json:"index"`           // how far it has applied the stream while taking part
+	Index uint64 `json:"index"`           // how far it has applied the stream; advances only while its own commands are ordered
 	Waits bool   `json:"waits,omitempty"` // its own commands are not being ordered
 }
 
-// peer is what is known about another member.
+// peer holds this node's knowledge of another member.
 type peer struct {
 	report
 	sent   report // the last report of this node that the peer has received
-	asked  bool   // the peer has asked since the last check, so both sides are up to date
+	asked  bool   // the peer began an exchange since the last check, so both sides are up to date
 	asking bool
 	older  bool // its program sends no reports
 }
 
-// exchanged records that both sides have each other's report. A restarting member reports index 0 until it takes part. Its last
-// index is kept meanwhile, or it would seem to have been behind for ever.
+// exchanged records that both sides have each other's report. A restarting member reports index 0 until it takes part in consensus. Its
+// previous index is kept meanwhile; otherwise it would at once seem to have been behind for the whole timeout.
 func (p *peer) exchanged(own, theirs report) {
 	theirs.Index = cmp.Or(theirs.Index, p.Index)
 	p.report, p.sent, p.older = theirs, own, false
@@ -225,8 +225,8 @@ func (m *Monitor) exchange(ctx context.Context, member int, own report) {
 	}
 }
 
-// reports returns the peers' reports by member number. Older programs send none and are not judged. But at a level that those
-// programs do not support, a peer that claims to be one is lying, and is judged.
+// reports returns the peers' reports by member number. Peers that run older programs send none and are left out. From level.Shares on, no
+// such program can be a member, so a peer that claims to run one is lying, and is included.
 func (m *Monitor) reports(members []int) map[int]report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -239,8 +239,8 @@ func (m *Monitor) reports(members []int) map[int]report {
 	return reports
 }
 
-// judge fills in who is unresponsive. Lag is only counted while the cluster orders something, so judge calls Node.Probe while a peer
-// seems to lag.
+// judge records in v which members are unresponsive. Lag is only counted while the cluster orders something, so judge calls Node.Probe
+// while a peer seems to lag.
 func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
 	reports := m.reports(members)
 	m.timeline.observe(reached(own, reports, event.Members(len(members))), now)
@@ -259,9 +259,9 @@ func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
 	}
 }
 
-// reached returns the highest index that a supermajority has reported, or all members but one if a supermajority is everybody.
-// Faulty members alone can neither raise that index nor hold it back. While older programs send no reports, a supermajority of the
-// others is needed, and more members than can be faulty.
+// reached returns the highest index that a supermajority has reported; in a cluster where that means all members, all but one are enough.
+// Faulty members alone can neither raise that index nor hold it back. If some members run older programs that send no reports, the
+// supermajority is taken among the members that do report, and must still be more members than can be faulty.
 func reached(own report, reports map[int]report, all event.Members) uint64 {
 	indexes := []uint64{own.Index}
 	for _, r := range reports {
@@ -275,8 +275,8 @@ func reached(own report, reports map[int]report, all event.Members) uint64 {
 	return indexes[len(indexes)-needed]
 }
 
-// lacksQuorum reports whether the node has had no quorum for the quorum timeout. Connected peers do not count as a quorum if nothing
-// is ordered.
+// lacksQuorum reports whether the node has had no quorum for the quorum timeout. That is also the case if enough peers are connected but
+// this node's commands have waited that long to be ordered.
 func (m *Monitor) lacksQuorum() bool {
 	if m.cfg.Node.Quorum() {
 		m.noQuorum = 0
