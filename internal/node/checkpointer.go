@@ -49,14 +49,14 @@ func (c *checkpointer) run(ctx context.Context) {
 		c.node.cfg.Disk.Trim()
 	}
 	purger := &purger{node: c.node}
-	look := time.NewTimer(checkEvery)
-	defer look.Stop()
+	timer := time.NewTimer(checkEvery)
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-look.C:
-			look.Reset(min(c.forceIfNeeded(), purger.step(ctx)))
+		case <-timer.C:
+			timer.Reset(min(c.forceIfNeeded(), purger.step(ctx)))
 		case j := <-c.jobs:
 			if c.write(ctx, &j) {
 				c.failure.Store(nil)

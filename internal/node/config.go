@@ -65,12 +65,12 @@ type Config struct {
 func (c *Config) validate() error {
 	switch {
 	case len(c.Keys) == 0 || len(c.Keys) > event.MaxMembers:
-		return fmt.Errorf("%d members", len(c.Keys))
+		return fmt.Errorf("%d members: too few or too many", len(c.Keys))
 	case c.Self == -1 && c.Key != nil:
 	case c.Self < 0 || c.Self >= len(c.Keys):
-		return fmt.Errorf("self %d of %d members", c.Self, len(c.Keys))
+		return fmt.Errorf("index Self is %d, but there are %d members", c.Self, len(c.Keys))
 	case c.Key == nil || !c.Key.PublicKey.Equal(c.Keys[c.Self]):
-		return errors.New("the key is not that of self")
+		return errors.New("the private key does not match Keys[Self]")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ type shared struct {
 	level    atomic.Uint64            // the state machine's level
 	deadline atomic.Pointer[deadline] // when the state machine's next timer expires; nil: it has none
 	stale    atomic.Uint64            // count of own events that went stale, that is, will never be ordered
-	disputes atomic.Uint64            // count of rounds in which members voted for different states
+	disputes atomic.Uint64            // how often a vote showed that members' states differ
 	restored atomic.Bool              // the data on disk has been read
 
 	verdict     atomic.Pointer[liveness.Verdict] // which members do not keep up with the stream; never nil

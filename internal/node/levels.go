@@ -95,26 +95,26 @@ func (v *levels) run(ctx context.Context) error {
 func (v *levels) askAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	var beyond atomic.Int32
+	var tooNew atomic.Int32
 	var all sync.WaitGroup
 	for peer := range v.node.peers {
 		if peer != v.node.cfg.Self {
 			all.Go(func() {
 				if v.ask(ctx, peer) {
-					beyond.Add(1)
+					tooNew.Add(1)
 				}
 			})
 		}
 	}
 	all.Wait()
-	if int(beyond.Load()) > v.node.ballots.Faults {
+	if int(tooNew.Load()) > v.node.ballots.Faults {
 		return level.ErrUnsupported
 	}
 	return nil
 }
 
 // ask asks a peer for its levels, and reports whether the peer is at a level that this program does not support.
-func (v *levels) ask(ctx context.Context, peer int) (beyond bool) {
+func (v *levels) ask(ctx context.Context, peer int) (tooNew bool) {
 	s, err := v.requestLevel(ctx, peer)
 	v.mu.Lock()
 	defer v.mu.Unlock()

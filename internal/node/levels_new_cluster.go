@@ -44,11 +44,11 @@ func (v *levels) rising() bool {
 	if !v.startedEmpty || v.node.Level() >= v.node.cfg.Highest {
 		return false
 	}
-	met, now := v.firstAsked.Load(), v.node.cfg.Now()
-	if met == 0 || now >= met+newClusterWait {
-		return met == 0
+	first, now := v.firstAsked.Load(), v.node.cfg.Now()
+	if first == 0 || now >= first+newClusterWait {
+		return first == 0
 	}
-	awaited := !v.askedAll.Load() && now < met+newClusterConnectWait
+	awaited := !v.askedAll.Load() && now < first+newClusterConnectWait
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	next, _ := v.tracker.Next(now)

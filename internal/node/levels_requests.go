@@ -83,7 +83,7 @@ func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now 
 	}
 	w, _, err := event.DecodeLevelPromise(b)
 	if err == nil && (w.Creator != peer || w.Level != next || !v.verifyPromise(&w)) {
-		err = fmt.Errorf("%w: no word of member %d", codec.ErrMalformed, peer)
+		err = fmt.Errorf("%w: not a valid level promise of member %d", codec.ErrMalformed, peer)
 	}
 	return &w, err
 }

@@ -26,26 +26,26 @@ type loop struct {
 	newest        uint64            // sequence number of the newest own event
 	ticked        int64             // when the last replica.Tick was submitted
 	absences      liveness.Absences // how long peers have been unreachable
-	sparedUntil   []int64           // by slot: until when the member is not suspected for being unresponsive
+	sparedUntil   []int64           // by slot (position in the list): no report as unresponsive before this time
 	founding      foundingLog
-	resubmittedAt uint64         // the value of newest when the pool last resubmitted its transactions
+	resubmittedAt uint64         // the value of the field newest when the pool last resubmitted its transactions
 	records       []store.Record // reused buffer for the events being written
 	logged        int            // bytes written since the last checkpoint
-	segment       uint64         // the log segment that was begun for the checkpoint in the driver's Ready; 0: none
-	syncedForSeal bool           // the log was synced after recovery began to sign a state as the next epoch's start
-	stuck         bool           // the events in the driver's Ready cannot be written
-	silent        bool           // messages were dropped while loop.mute was true
+	segment       uint64         // the log segment begun for a checkpoint of the driver's pending output; 0: none
+	syncedForSeal bool           // the log was synced after recovery began to sign the next epoch's first state
+	stuck         bool           // the events in the driver's pending output cannot be written to the log
+	silent        bool           // outgoing messages were dropped during a transfer from a peer (see mute)
 	orphans       bool           // the state machine has connections from before this node's restart, or of members that left
 	failed        bool           // it has been logged that ordering has stopped
 	doubled       bool           // it has been logged that another process uses this node's key
-	memory        driver.Memory  // whether the driver has forgotten own events, as of the last published status
+	memory        driver.Memory  // whether this node has lost own events, as of the driver's last published status
 	ready         bool           // the field Ready of the driver's last published status
 
 	checkpointed    int64  // when the last checkpoint was asked for
-	crowdingChecked int64  // when watchCrowding last ran
+	crowdingChecked int64  // when the loop last checked for peers on the same computer (watchCrowding)
 	joined          bool   // a peer connected in this iteration
 	peersChanged    bool   // a peer connected or disconnected since loop.prove last submitted a no-op
-	tooFewActive    bool   // in the last iteration, too few peers reported that they take part
+	tooFewActive    bool   // in the last iteration, too few peers reported that they create events
 	lost            bool   // the last log line said that the node is too far behind for gossip to catch it up
 	quorum          bool   // the last log line said that there is a quorum
 	forked          []bool // by slot: it was logged that this member signed two events with one number
@@ -90,7 +90,7 @@ func (n *Node) sign(e *event.Event) error {
 	return e.Sign(n.cfg.Key)
 }
 
-// coin returns the random byte of a new event. Consensus uses it in coin rounds.
+// coin returns the random byte of a new event. Consensus uses it to break ties in an election that stays undecided (a coin round).
 func coin() byte {
 	var b [1]byte
 	rand.Read(b[:]) // never fails
@@ -136,14 +136,14 @@ func (l *loop) readInputs() {
 		}
 	}
 	if l.node.backlog.Bytes() < applier.SoftBacklog && l.node.pool.News() {
-		l.driver.Submitted(now) // the driver may now make an event from the pool; handleReady finds it in Ready
+		l.driver.Submitted(now) // the driver may now make an event from the pool; handleReady then logs and sends it
 	}
 	if next := l.driver.NextTick(); next != 0 && next <= now {
 		l.driver.Tick(now)
 	}
 }
 
-// updateHold keeps the driver from making events until it knows which of its own the disk has lost, and while recovery forbids it.
+// updateHold tells the driver whether it may make events. It may not, for example, until it knows which own events the disk has lost.
 func (l *loop) updateHold() {
 	if l.node.cfg.Disk != nil {
 		p := l.node.driverStatus.Load()
@@ -151,8 +151,8 @@ func (l *loop) updateHold() {
 	}
 }
 
-// endOrphans submits a no-op (replica.Tick) as soon as the node may make events, if the state machine still has connections from before
-// the node's restart. The first transaction after a restart ends them.
+// endOrphans submits a no-op (replica.Tick) as soon as the node may make events, if the state machine still has client connections from
+// before the node's restart. The node's first transaction after a restart ends those connections.
 func (l *loop) endOrphans() {
 	p := l.node.driverStatus.Load()
 	if !l.orphans || p == nil || p.State != driver.Active {
@@ -165,7 +165,7 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 	switch box := l.node.peers[peer]; {
 	case m.message != nil && l.node.lacksState(): // dropped: the events build on a state that this node does not have
 	case m.message != nil:
-		if !box.gotMessage && l.node.list.Number > 1 && l.node.member() { // the peer dropped what was sent before it switched lists
+		if !box.gotMessage && l.node.list.Number > 1 && l.node.member() { // the peer ignored our messages until it switched lists
 			box.gotMessage = true
 			l.resync(peer, now)
 			l.node.links.asks[peer].Raise()
@@ -231,8 +231,8 @@ func (l *loop) handleReady() {
 	l.suspect(l.node.cfg.Now())
 }
 
-// reportStarved tells the pool if the applier has nothing to do. This node's transactions that are already in events are then with the
-// peers or wait for a slow disk, so the pool may put more into events.
+// reportStarved tells the pool if the applier has nothing to do. This node's transactions that are already in events are then waiting for
+// the peers or for a slow disk, not for the applier, so the pool may put more transactions into events.
 func (l *loop) reportStarved() {
 	if l.node.backlog.Bytes() == 0 {
 		l.node.pool.Starved()
@@ -272,9 +272,9 @@ func (l *loop) resync(peer int, now int64) {
 	l.node.voter.send(peer)
 }
 
-// resubmitStale puts the transactions of stale events, and all later ones, into new events: the state machine ignores the later ones
-// until the stale ones are applied. Events from before the last resubmission do not matter, because their transactions are already in
-// newer events.
+// resubmitStale handles own events that went stale (will never be ordered). It resubmits their transactions and all later ones, since the
+// state machine ignores the later ones until the stale ones are applied. Stale events from before the last resubmission are skipped,
+// because their transactions are already in newer events.
 func (l *loop) resubmitStale(stale []*event.Event) {
 	l.node.stale.Add(uint64(len(stale)))
 	if len(stale) == 0 || stale[len(stale)-1].Seq <= l.resubmittedAt {
@@ -319,8 +319,8 @@ func (l *loop) setTimer() {
 	l.timer.Reset(time.Duration(max(0, next-l.node.cfg.Now())))
 }
 
-// nextDue returns when something is due: a tick of the driver or the state machine, a check of absent peers, or a log line. 0 is
-// never.
+// nextDue returns when the next timed action is due: a tick of the driver or the state machine, a check of absent peers, or a log line. It
+// returns 0 if there is none.
 func (l *loop) nextDue() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk
@@ -333,7 +333,7 @@ func (l *loop) nextDue() (next int64) {
 	return next
 }
 
-// source gives the driver the pool's transactions. It appears empty while the applier lags, and after the graph has ended.
+// source gives the driver the pool's transactions. It appears empty while the applier lags, and once a change of members ends the graph.
 type source struct{ node *Node }
 
 // slowPayload limits an event's payload while many changes wait for a checkpoint. Otherwise clients could change the state faster

@@ -8,12 +8,12 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// extraShare limits the time spent on verifying events that decide no round to 1/extraShare of the computer's processor time.
-// Several nodes on one computer each take that share, and more such events would delay the important ones.
+// extraShare limits the time spent on verifying extra events, which are not needed to decide a round, to 1/extraShare of the computer's
+// processor time. It is small because each node on a computer takes that share, and more extra events would delay the necessary ones.
 const extraShare = 50
 
-// calibratePace measures how long it takes to verify an event. From that it sets the driver's shortest interval between events that
-// decide no round, assuming that all members make them equally often.
+// calibratePace measures how long it takes to verify an event. From that it sets the driver's shortest interval between extra events (see
+// extraShare), assuming that all members make them equally often.
 func (l *loop) calibratePace() error {
 	e := &event.Event{Seq: 1, BirthRound: 1}
 	if err := e.Seal(l.node.domain); err != nil {
@@ -44,9 +44,9 @@ const (
 // locator is a Transport that knows which peers run on the same computer.
 type locator interface{ Local(peer int) bool }
 
-// watchCrowding records whether a peer runs on the same computer. If all connected members do, and they outnumber the processors,
-// the driver makes events in rotation with them. That is not done if events are synced to disk, because members can wait for their
-// disks in parallel.
+// watchCrowding records whether a peer runs on the same computer. If all connected members do, and they outnumber the processors, the
+// driver takes turns with them to make events. That is not done if events are synced to disk, because members can then wait for their disks
+// in parallel.
 func (l *loop) watchCrowding(now int64) {
 	peers, ok := l.transport.(locator)
 	if !ok || now >= l.crowdingChecked && now < l.crowdingChecked+crowdingEvery {

@@ -10,7 +10,7 @@ import (
 func (l *loop) publishStatus() {
 	s := l.driver.Status()
 	if l.node.whyOutside() != "" {
-		s.Absent = nil // a node outside the list does not found the cluster
+		s.Absent = nil // a node that is not a current member does not wait for others to start a new cluster
 	}
 	l.node.driverStatus.Store(&s)
 	l.trackProgress(&s)
@@ -23,7 +23,7 @@ func (l *loop) publishStatus() {
 		l.node.cfg.Logger.Error("ordering has stopped for good", zap.Error(s.Err))
 	}
 	lost := l.node.fetcher.lost()
-	l.logLost(lost && !l.node.fetcher.readingLog.Load()) // while a peer's log is being read, the missing events are not gone
+	l.logLost(lost && !l.node.fetcher.readingLog.Load()) // no warning while a peer's log supplies the missing events
 	l.wakeFetcher(lost)
 	l.logForks(&s)
 	quorum := l.node.Quorum()
@@ -36,7 +36,7 @@ func (l *loop) publishStatus() {
 	l.quorum = quorum
 }
 
-// notifyRecovery wakes recovery and the loop when the driver has learned more about whether this node has forgotten its own events.
+// notifyRecovery wakes the recovery coordinator and the loop when the driver learns more about whether this node has lost own events.
 func (l *loop) notifyRecovery(s *driver.Status) {
 	if s.Memory != l.memory || s.Ready != l.ready {
 		l.memory, l.ready = s.Memory, s.Ready
@@ -59,7 +59,7 @@ func (l *loop) logLost(lost bool) {
 	l.lost = lost
 }
 
-// wakeFetcher wakes the fetcher while the node is lost, and whenever a peer connects after a checkpoint was installed.
+// wakeFetcher wakes the fetcher while gossip cannot catch the node up, and whenever a peer connects after a checkpoint was installed.
 func (l *loop) wakeFetcher(lost bool) {
 	if lost || l.joined && l.node.fetcher.installed.Load() {
 		l.node.fetcher.wanted.Raise()

@@ -10,7 +10,7 @@ import (
 // mailboxSize is how many messages of one peer may wait for the loop.
 const mailboxSize = 8
 
-// mailbox holds a peer's verified messages and the changes of its connection, in order. The peer's goroutines fill it, and the
+// mailbox queues a peer's verified messages and its connects and disconnects, in order. The peer's goroutines fill it, and the consensus
 // loop empties it.
 type mailbox struct {
 	mail       chan mail
@@ -21,7 +21,7 @@ type mailbox struct {
 	bad        atomic.Uint64 // count of the peer's events and votes that were refused
 }
 
-// mail is a message from a peer or, if message is nil, the news that the peer connected or disconnected.
+// mail is a message from a peer or, if message is nil, a notice that the peer connected or disconnected.
 type mail struct {
 	message   *event.Message
 	fresh     int // how many events of the message were neither known nor too old
@@ -64,10 +64,10 @@ func (n *Node) verify(from int, m *event.Message) bool {
 	return len(m.Events) == all
 }
 
-// Connected reports that messages can be sent to the peer from now on.
+// Connected tells the node that messages can be sent to the peer from now on.
 func (n *Node) Connected(peer int) { n.deliver(peer, mail{connected: true}, n.stopped) }
 
-// Disconnected reports that messages can no longer be sent to the peer.
+// Disconnected tells the node that messages can no longer be sent to the peer.
 func (n *Node) Disconnected(peer int) { n.deliver(peer, mail{}, n.stopped) }
 
 // deliver puts mail into a peer's mailbox. It waits for room, and gives up when the channel gone is closed.

@@ -14,7 +14,7 @@ func (n *Node) Lists() []*membership.List { return n.lists }
 // List returns the current members.
 func (n *Node) List() *membership.List { return n.list }
 
-// member reports whether this node is in the list. Otherwise it is a learner, or has left.
+// member reports whether this node is in the current list of members. Otherwise it is still joining (see learner), or has been removed.
 func (n *Node) member() bool { return n.cfg.Self >= 0 }
 
 // learner reports whether this node is a newcomer: it applies the members' events without making any, and has never been a member.
@@ -42,7 +42,7 @@ func (n *Node) wasMember(key *ecdsa.PublicKey) bool {
 // clusterTime returns what the consensus time would be if something were ordered now.
 func (n *Node) clusterTime() int64 { return n.cfg.Now() + n.cfg.Clock.Ahead() }
 
-// whyOutside returns why the list of members keeps this node from taking part, whatever its driver's state, or "".
+// whyOutside returns why this node cannot take part in consensus because of a change of members, or "" if there is no such reason.
 func (n *Node) whyOutside() string {
 	switch {
 	case n.left:

@@ -44,7 +44,7 @@ func (s *switcher) mayApprove(l *membership.List) error {
 	n := s.node
 	switch {
 	case n.whyOutside() != "" || !n.Restored():
-		return fmt.Errorf("this node takes no part: %s", cmp.Or(n.whyOutside(), "starting"))
+		return fmt.Errorf("this node cannot approve lists now: %s", cmp.Or(n.whyOutside(), "starting"))
 	case n.Level() < level.Queues:
 		return ErrLevel
 	case l == nil:
@@ -75,12 +75,12 @@ func (h *Host) Approve(ctx context.Context, l *membership.List, lasts time.Durat
 	case err != nil:
 		return err
 	case r.outcome != replica.Applied:
-		return errors.New("too late: a list has been decided, or the approval has lapsed")
+		return errors.New("too late: a list has been decided, or the approval has expired")
 	}
 	return nil
 }
 
-// decided reports whether the list is the current one, or the next.
+// decided reports whether l is the list that the cluster has decided on last: the next list if one is decided, else the current one.
 func (s *switcher) decided(l *membership.List) bool {
 	known := cmp.Or(s.poll.Load().Decided, s.node.list)
 	return known.Digest() == l.Digest()
@@ -108,9 +108,9 @@ func (s *switcher) logProposals() {
 	n := s.node
 	all := s.status().Proposals
 	for _, p := range all {
-		// Skip lists that may be approved only by faulty members, who could flood the log by changing them.
+		// Skip lists that may be approved only by faulty members, which could otherwise flood the log with ever new proposals.
 		if n.member() && !p.Decided && len(p.Approved) <= n.ballots.Faults && !slices.Contains(p.Approved, n.number()) ||
-			slices.ContainsFunc(s.lastLogged, func(told membership.Proposal) bool { return reflect.DeepEqual(told, p) }) {
+			slices.ContainsFunc(s.lastLogged, func(logged membership.Proposal) bool { return reflect.DeepEqual(logged, p) }) {
 			continue
 		}
 		log := n.cfg.Logger.With(zap.Uint64("list", n.list.Number+1), zap.String("id", p.ID), zap.Ints("members", p.Members),
@@ -125,7 +125,7 @@ func (s *switcher) logProposals() {
 	s.lastLogged = all
 }
 
-// admitLearners lets the newcomers of approved lists connect as learners, which read events but make none, and drops other learners.
+// admitLearners lets the joining nodes of approved lists connect as learners, which read events but make none. It drops other learners.
 func (s *switcher) admitLearners() {
 	n := s.node
 	if !n.member() {

@@ -20,10 +20,10 @@ import (
 const (
 	// feedLimit is how long a node reads from one peer before it tries the next, in case the first is faulty.
 	feedLimit = 30 * time.Second
-	// inFlightWait is how long a node that learns that its peers have begun a later epoch (hashgraph) waits for events that they sent
-	// before.
+	// inFlightWait is how long a node waits for events that are still in transit, once it has learned that its peers have begun a later epoch
+	// (hashgraph).
 	inFlightWait = 30 * time.Millisecond
-	// readyEvery is the number of checks after which a learner (a future member) tells a member again that it has caught up.
+	// readyEvery is how many intervals of changeCheckEvery pass before a learner (a future member) reports again that it has caught up.
 	readyEvery = int(membership.ReadyFor / 4 / int64(changeCheckEvery))
 )
 
@@ -58,7 +58,7 @@ func (r *feedReader) run(ctx context.Context) error {
 	return n.switcher.retryWrite(ctx, func() error { return n.recovery.Leave(n.links.known()) })
 }
 
-// reachEnd reads the rest of the graph from the peers that have left it, and reports whether the node has applied its last round.
+// reachEnd reads the old hashgraph's last events from peers that have moved on, and reports whether the node has applied its last round.
 func (r *feedReader) reachEnd(ctx context.Context) bool {
 	n := r.node
 	c := n.links.known()[0].Change
@@ -84,14 +84,14 @@ func (r *feedReader) busy() bool {
 	return r.node.backlog.Bytes() > 0 || slices.ContainsFunc(r.node.peers, func(box *mailbox) bool { return len(box.mail) > 0 })
 }
 
-// followFeeds reads the feed of one member after another until ctx is done. If the members are too far ahead, the node counts as
-// needing a peer's log or checkpoint until it decides another round.
+// followFeeds reads the feed of one member after another until ctx is done. If the members are too far ahead for their feeds to help, it
+// sets lostAtRound, so that the node fetches a peer's log or checkpoint.
 func (r *feedReader) followFeeds(ctx context.Context) {
 	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = fetchPause {
 		pending, tooFar := r.node.driverStatus.Load().Pending, false
 		for _, peer := range rand.Perm(len(r.node.peers)) {
 			_ = within(ctx, feedLimit, func(ctx context.Context) error { tooFar = r.read(ctx, peer) || tooFar; return nil })
-			r.node.links.asks[peer].Raise() // the feed may have ended because the graph did
+			r.node.links.asks[peer].Raise() // the feed may have ended because the members changed; ask the peer about that
 		}
 		if tooFar {
 			r.lostAtRound.Store(pending)
@@ -100,8 +100,8 @@ func (r *feedReader) followFeeds(ctx context.Context) {
 	}
 }
 
-// reportReady tells a member how far this learner has come, for each proposed list that includes it. In an idle cluster the first
-// report carries a consensus time that is too old to count, but ordering that report advances the time.
+// reportReady tells a member how far this learner has applied the stream, for each proposed list that includes it. In an idle cluster the
+// first report carries a consensus time that is too old to count, but ordering that report advances the time for the next one.
 func (r *feedReader) reportReady(ctx context.Context) {
 	n := r.node
 	for turn := 0; pace.Sleep(ctx, changeCheckEvery); turn++ {
@@ -125,7 +125,7 @@ func (r *feedReader) reportReady(ctx context.Context) {
 // previousFeedKept is how long the feed of the previous graph is kept after a change of members, in ns.
 const previousFeedKept = int64(time.Minute)
 
-// trimFeed limits the feed to what the driver holds anyway, unless there are learners.
+// trimFeed limits the feed to the events that the driver keeps in memory anyway, unless learners may be reading it.
 func (n *Node) trimFeed() {
 	if p := n.driverStatus.Load(); len(n.peerSet.Load().admitted) == 0 {
 		n.feed.Limit(p.Kept, p.KeptBytes)

@@ -46,21 +46,21 @@ func newLinks(n *Node, peers int) *links {
 	return l
 }
 
-// known returns the later links.
+// known returns the verified links from the current epoch on.
 func (l *links) known() []epoch.Link {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.later
 }
 
-// of reports whether a peer has shown later links, and whether it has a state of this epoch or a later one.
+// of reports whether a peer has sent links to later epochs, and whether it has a state of this epoch or a later one.
 func (l *links) of(peer int) (ahead, holds bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ahead[peer], l.hasState[peer]
 }
 
-// notSwitched returns the slots of the members that are not known to have a state of this epoch.
+// notSwitched returns the positions in the list (slots) of the members that are not known to have a state of this epoch.
 func (l *links) notSwitched() (slots []int) {
 	for slot := range l.node.peers {
 		if _, holds := l.of(slot); !holds && (slot != l.node.cfg.Self || l.node.lacksState()) {
@@ -88,7 +88,7 @@ func (l *links) add(shown []epoch.Link) {
 	defer l.mu.Unlock()
 	for i := range min(len(shown), len(l.later)) {
 		if shown[i].Next() != l.later[i].Next() {
-			if shown[i].Change != nil || l.later[i].Change != nil { // of two links made by recovery, the first one wins
+			if shown[i].Change != nil || l.later[i].Change != nil { // if both links come from a recovery, keep the first one
 				l.node.fail(ErrTwoLinks)
 			}
 			return

@@ -21,8 +21,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// errSwitch ends the node's goroutines once it has both the members' signed proof of the change (epoch.Link) to the next list and the
-// state with which that list begins.
+// errSwitch ends the node's goroutines so that it can switch to the next list of members. It is returned once the node has both the
+// members' signed proof of the change (a link; see epoch.Link) and the state with which the next list begins.
 var errSwitch = errors.New("the members change")
 
 // changeCheckEvery is how often a node checks a change of members that is under way.
@@ -98,7 +98,7 @@ func (s *switcher) run(ctx context.Context) error {
 	return nil
 }
 
-// due returns errSwitch if the node has a link that matches its own end of the graph.
+// due returns errSwitch once the members have signed the same end of the graph that this node has computed.
 func (s *switcher) due() error {
 	if !s.synced.Load() {
 		return nil
@@ -189,8 +189,8 @@ func (n *Node) takeOver(l *loop, a *applier.Applier) (err error) {
 	return err
 }
 
-// switchPause is how long a member that was ready keeps reporting that it is ready after a change of members, while the new graph
-// starts, in ns.
+// switchPause is how long after a change of members, in ns, a member that was ready before keeps reporting that it is ready. That covers
+// the start of the new graph.
 const switchPause = int64(time.Second)
 
 func (n *Node) switching() bool {

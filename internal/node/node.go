@@ -55,16 +55,16 @@ var (
 // ErrStopped is returned by methods of a node that stops or has stopped.
 var ErrStopped = txpool.ErrStopped
 
-// Node runs this process's part in the cluster for as long as one list of members is in force. It is a member, or else only follows
-// the members' hashgraph. Fields are immutable unless they are atomic or their comment says otherwise.
+// Node is this process's part of the cluster for as long as one list of members is in force. It is either a member, or only follows the
+// members' hashgraph. Fields are immutable unless they are atomic or their comment says otherwise.
 type Node struct {
 	*shared
-	cfg         Config // Keys are those of the current list, and Self is the index in them; Self is -1 for a non-member
+	cfg         Config // Keys holds the current members' keys; Self is this node's index there, or -1 for a non-member
 	founders    []*ecdsa.PublicKey
 	lists       []*membership.List // the list of members of each epoch, up to the current one
 	list        *membership.List   // the current list of members
 	left        bool               // this node was a member of an earlier list, and is not in this one
-	recovered   store.Recovered    // what the disk had at the start; zero after a change of members
+	recovered   store.Recovered    // what was found on the disk at the start; zero after a change of members
 	staleData   bool               // the data on disk belongs to an earlier list, and this list's state cannot be rebuilt from it
 	notes       epoch.Notes        // what the disk recorded about past epochs at the start
 	epoch       uint64             // the current epoch
@@ -72,10 +72,10 @@ type Node struct {
 	epochDigest [sha256.Size]byte  // digest of the state with which the members agreed to begin the epoch; zero in the first epoch
 	quorum      int                // size of a supermajority
 	backlog     *applier.Backlog
-	peers       []*mailbox    // by slot; this node's own is unused
+	peers       []*mailbox    // by position in the list of members (slot); this node's own entry is unused
 	stopped     chan struct{} // closed when Run returns
 
-	// The parts that do the node's jobs. Each owns the state of its job.
+	// The node's components. Each has one job, and owns the state for that job.
 	voter        voter
 	checkpointer checkpointer
 	fetcher      fetcher
@@ -90,7 +90,7 @@ type Node struct {
 	previousFeed atomic.Pointer[transfer.Feed] // the previous hashgraph's last events, for late peers; nil once it is dropped
 	peerSet      atomic.Pointer[PeerSet]
 	transportSet chan struct{} // closed when transport is set
-	handover     *handover     // nil: the node starts from the disk
+	handover     *handover     // the state taken over from the previous Node; nil: the node starts from the disk
 	switchedAt   int64         // when this Node took over from its predecessor; 0: it has none
 	wasReady     bool          // the predecessor was ready
 	next         *Node         // the successor; set by Run

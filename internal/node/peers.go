@@ -19,12 +19,12 @@ type Network interface {
 	SetPeers(r *PeerSet) Transport
 }
 
-// PeerSet lists the nodes that a Node talks to. Transport and Serve identify peers by their index in it. All sets of one Node use
-// the same indexes, except for learners (future members, which read events but make none).
+// PeerSet lists the nodes that a Node communicates with. Transport and Serve identify peers by their index in it. A peer has the same index
+// in all PeerSets of one Node, unless it is a learner (a future member, which reads events but makes none).
 type PeerSet struct {
 	Node *Node // receives the members' messages
-	// Peers has, in this order: the members by slot, former members (latest first), the members of Config.Expected, and learners. It
-	// includes this node.
+	// Peers has, in this order: the current members in list order, former members (latest first), further members of Config.Expected, and
+	// learners. It includes this node. The fields Members and Former are the sizes of the first two groups.
 	Peers   []membership.Member
 	Members int
 	Former  int
@@ -55,7 +55,7 @@ func (n *Node) newPeerSet(admitted []*membership.List) *PeerSet {
 	return r
 }
 
-// Dials reports whether the peer should be dialled. Former members are not, nor are members that the address book says have left.
+// Dials reports whether this node should dial the peer. It does not dial former members, or members that a newer address book omits.
 func (r *PeerSet) Dials(peer int) bool {
 	if peer < r.Members {
 		return !r.Node.listIsOld() || r.Node.cfg.Expected.Find(r.Peers[peer].Key) >= 0
@@ -95,7 +95,7 @@ func (n *Node) memberField(peer int) zap.Field {
 // Request sends a request to the member with that number.
 func (n *Node) Request(ctx context.Context, member int, request []byte) (io.ReadCloser, error) {
 	if !n.member() {
-		return nil, errors.New("this node is no member; ask one that is")
+		return nil, errors.New("this node is not a member; ask a node that is a member")
 	}
 	select {
 	case <-n.transportSet:

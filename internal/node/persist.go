@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// A checkpoint is due at a round with a snapshot if the last one is old enough, or if enough has been written to the log since. The
+// A checkpoint is due at a round with a consensus snapshot if the last checkpoint is old enough, or if enough has been logged since. The
 // interval is a multiple of the time that the last checkpoint took, so that checkpoints use little of the disk and the processor.
 const (
 	checkpointInterval      = int64(time.Second)      // shortest interval, in ns
@@ -46,13 +46,13 @@ func (l *loop) persist(r *driver.Ready) error {
 	return nil
 }
 
-// write appends events to the log. Own events must be durable at once, because nobody else has them, and so must all earlier events,
-// to which they refer. Events received later may be lost in a crash, as if they had never arrived: a supermajority has them, and the
-// same rounds are decided again. While recovery signs a state as the start of the next epoch, everything that leads to that state must
-// be durable, because nobody will send it again.
+// write appends events to the log. Own events must be durable at once, because no other node has them yet. So must all earlier events,
+// since own events refer to them. Events received later may be lost in a crash, as if they had never arrived: a supermajority has them, and
+// the same rounds are decided again. But while recovery is signing a state as the start of the next epoch, all events that lead to that
+// state must be durable, because no peer will send them again.
 func (l *loop) write(events []*event.Event) error {
-	settled := l.node.recovery.Sealing()
-	if l.node.cfg.Disk == nil || len(events) == 0 && settled == l.syncedForSeal {
+	sealing := l.node.recovery.Sealing()
+	if l.node.cfg.Disk == nil || len(events) == 0 && sealing == l.syncedForSeal {
 		return nil
 	}
 	urgent, err := l.urgent(events)
@@ -69,7 +69,7 @@ func (l *loop) write(events []*event.Event) error {
 	if err := l.node.cfg.Disk.Append(l.records, urgent); err != nil {
 		return fmt.Errorf("write events: %w", err)
 	}
-	l.syncedForSeal = settled
+	l.syncedForSeal = sealing
 	clear(l.records)
 	if l.node.cfg.Now()-begun > slowWrite {
 		l.reportStarved()
@@ -88,13 +88,13 @@ func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 	return own && l.driver.Started() || l.node.recovery.Sealing(), err
 }
 
-// slowWrite is the duration of a write from which the disk counts as slow, in ns. More transactions per write then raise the
-// throughput.
+// slowWrite is the duration, in ns, above which a write counts as slow. With a slow disk, putting more transactions into each write raises
+// the throughput.
 const slowWrite = int64(5 * time.Millisecond)
 
-// rotate begins a new log segment if a checkpoint is due, and returns its number, or 0. The events in r go into the new segment,
-// although the snapshot already has some of them. A segment must not stay empty: the next one would get the same number, and its
-// snapshot would replace this one's before the checkpoint is complete.
+// rotate begins a new log segment if a checkpoint is due, and returns its number, or 0. The events in r go into the new segment, although
+// the snapshot already has some of them. They keep the segment from staying empty. An empty segment's number is reused, and snapshots are
+// stored by that number, so the next checkpoint would overwrite this one's snapshot before it is itself complete.
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n := l.node
 	now := n.cfg.Now()

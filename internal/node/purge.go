@@ -16,10 +16,10 @@ const (
 	// purgeWithin is the time within which docs/history.md promises that an erased message is gone from the disk. A purge that takes
 	// longer is logged.
 	purgeWithin = time.Minute
-	// purgeMargin is how many rounds after an erasure are purged too. A persistent session that reads the history may just have
-	// submitted a copy of the message.
+	// purgeMargin is how many further rounds after an erasure are purged too, because a persistent session that reads the history may just
+	// have submitted a copy of the erased message.
 	purgeMargin = 8
-	// purgeGrace is how long slow peers can still ask for the events, so that they need no checkpoint.
+	// purgeGrace is how long a purge waits so that slow peers can still get the events, and need not fetch a checkpoint instead.
 	purgeGrace = 5 * time.Second
 	// purgePatience is how long a purge waits for peers that are fetching the log. Frequent erasures would otherwise keep them from
 	// catching up.
@@ -34,9 +34,9 @@ var (
 	errPeerFetching = errors.New("a member is fetching a checkpoint or the log")
 )
 
-// purger removes erased payloads from the log and from memory; the history removes its own copies. Events are signed and cannot be
-// edited, so the purger removes all events up to the erasure. It has the cluster decide rounds until a checkpoint no longer needs
-// those events, and then drops them. Each node does this by itself, on the checkpointer's goroutine.
+// purger removes erased payloads from the log and from memory; the history removes its own copies. Events are signed and cannot be edited,
+// so the purger removes all events up to the erasure. It submits no-ops until the cluster has advanced so far that a checkpoint no longer
+// needs those events, and then drops them. Each node does this by itself, on the checkpointer's goroutine.
 type purger struct {
 	node *Node
 	done uint64 // index of the last erasure that was purged
@@ -73,14 +73,14 @@ func (p *purger) step(ctx context.Context) time.Duration {
 // begin starts a purge if there is a new erasure, and reports whether it does.
 func (p *purger) begin() bool {
 	n := p.node
-	last, picture := n.cfg.History.LastErasure(), n.driverStatus.Load()
-	if last == 0 || last == p.done || picture == nil || n.cfg.Disk == nil {
+	last, status := n.cfg.History.LastErasure(), n.driverStatus.Load()
+	if last == 0 || last == p.done || status == nil || n.cfg.Disk == nil {
 		return false
 	}
 	if p.done = n.cfg.Disk.Purged(); last == p.done {
 		return false
 	}
-	p.erasure, p.round, p.began = last, picture.Pending+purgeMargin, time.Now()
+	p.erasure, p.round, p.began = last, status.Pending+purgeMargin, time.Now()
 	return true
 }
 
@@ -91,7 +91,7 @@ func (p *purger) committed(base *driver.Snapshot) {
 		return
 	}
 	p.clean = time.Now()
-	for _, e := range base.Last { // a member's last event is kept: after losing its disk, the member would reuse its number otherwise
+	for _, e := range base.Last { // each member's last event must stay, or after losing its disk it would reuse that event's number
 		if old(e) && e.Transactions() > 0 {
 			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may have erased payloads", p.node.memberField(e.Creator))
 		}

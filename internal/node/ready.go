@@ -11,12 +11,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// readyPatience is how long a node may be behind, or have none of its transactions ordered, before it is not ready, in ns. Under
+// readyPatience is how long, in ns, a node may lag or have none of its transactions ordered before it reports that it is not ready. Under
 // full load both happen briefly, on all nodes at once.
 const readyPatience = int64(3 * time.Second)
 
-// Ready reports whether the node serves clients in full, and if not, why not. With Config.Prove, a ready node has applied everything
-// that was ordered before it last began to take part, and the cluster orders what it submits.
+// Ready reports whether the node can serve clients without restriction; if not, reason says why. With Config.Prove, a ready node has
+// applied everything that was ordered before it last joined or rejoined consensus, and the cluster orders the commands that it submits.
 func (n *Node) Ready() (ready bool, reason string) {
 	p := n.driverStatus.Load()
 	switch disk, fetched := n.diskErr.Load(), n.fetcher.progress.Load(); {
@@ -46,7 +46,7 @@ func (n *Node) Ready() (ready bool, reason string) {
 	return n.keepsUp(p.State)
 }
 
-// keepsUp checks the remaining conditions of Ready for a node that takes part: it keeps up, and its transactions are ordered.
+// keepsUp checks the remaining conditions of Ready for a node that takes part in consensus: it keeps up, and its transactions are ordered.
 func (n *Node) keepsUp(s driver.State) (ready bool, reason string) {
 	proved := n.proof.holds() || !n.cfg.Prove
 	switch waits := n.oldestWait(); {
@@ -62,10 +62,10 @@ func (n *Node) keepsUp(s driver.State) (ready bool, reason string) {
 	return true, ""
 }
 
-// proof records whether the cluster has ordered a transaction of this node since the node last joined. Being connected does not
-// prove that, because peers may lack events, or only observe without making events. So the node submits a tick (the no-op replica.Tick)
-// when it joins, and whenever a peer connects or disconnects. Once the tick is applied, so is everything that was ordered before it. An
-// idle cluster with stable connections stays idle.
+// proof records whether the cluster has ordered a transaction of this node since the node last joined. Being connected does not prove that,
+// because peers may lack events, or only observe without making events. So the node submits a tick (the no-op replica.Tick) when it joins,
+// and whenever a peer connects or disconnects. Once the tick is applied, so is everything that was ordered before it. No ticks are
+// submitted while the connections are stable, so an idle cluster stays idle.
 type proof struct {
 	submitted atomic.Uint32 // count of submitted ticks; at most one of them is not applied yet
 	applied   atomic.Uint32
@@ -78,7 +78,7 @@ func (p *proof) pending() bool { return p.submitted.Load() > p.applied.Load() }
 // revoke discards the ticks submitted so far as proof.
 func (p *proof) revoke() { p.revoked.Store(p.submitted.Load()) }
 
-// prove submits a tick if a proof is due. If the pool is full it is submitted later.
+// prove submits a tick if the node needs a new proof. If the pool is full, a later call submits it.
 func (l *loop) prove() {
 	p := &l.node.proof
 	due := l.peersChanged || !p.holds()
@@ -122,9 +122,9 @@ func (n *Node) lagTime() int64 {
 	return 0
 }
 
-// trackProgress records since when the node has made no progress. It revokes the proof if the node has no quorum, has lagged for
-// long, or too many peers have just begun to only observe. The last condition revokes it only once, when it becomes true: peers report
-// late that they take part again, and a new proof shows that sooner.
+// trackProgress records since when the node has been lagging. It revokes the proof if the node has no quorum, has lagged for long, or if
+// too few members now make events. The last condition revokes it only once, when it becomes true: peers are slow to report that they make
+// events again, and an ordered tick shows that sooner.
 func (l *loop) trackProgress(s *driver.Status) {
 	n := l.node
 	n.oldestWait()
@@ -140,7 +140,7 @@ func (l *loop) trackProgress(s *driver.Status) {
 	l.tooFewActive = few
 }
 
-// activeMembers returns how many members say that they take part, this node included.
+// activeMembers returns how many members are connected and report that they make events, counting this node too.
 func (n *Node) activeMembers(s *driver.Status) int {
 	count := 1
 	for _, p := range s.Peers {

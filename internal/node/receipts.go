@@ -37,15 +37,15 @@ func (h *Host) Certify(ctx context.Context, index uint64) (*receipt.Certificate,
 		if c := n.voter.certificateOver(index); c != nil {
 			return c, nil
 		}
-		n.submitTick() // without transactions no rounds are decided, and no vote falls due
+		n.submitTick() // without transactions no rounds are decided, and the members do not vote
 		if !pace.Sleep(ctx, voteCheckEvery) {
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// certificateOver returns the oldest certificate whose Merkle tree includes the index, or nil. A proof for the oldest one needs the
-// least history.
+// certificateOver returns the oldest certificate whose Merkle tree includes the index, or nil. The oldest is preferred because building a
+// receipt from it needs the least history.
 func (v *voter) certificateOver(index uint64) *receipt.Certificate {
 	n := v.node
 	for _, p := range v.positions() {

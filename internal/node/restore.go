@@ -57,7 +57,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	if n.outdated() {
 		return n.enterNextEpoch(a)
 	}
-	n.fetcher.installed.Store(r.Base != nil && events == 0 && n.member()) // no log after the checkpoint means that it came from a peer
+	n.fetcher.installed.Store(r.Base != nil && events == 0 && n.member()) // an empty log means that the checkpoint came from a peer
 	// The driver keeps older events for peers that lag.
 	if err := n.readBatches(ctx, n.cfg.Disk.Old, l.driver.RestoreAncient); err != nil {
 		n.cfg.Logger.Warn("older part of the log cannot be read", zap.Error(err))
@@ -75,7 +75,7 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	return ctx.Err()
 }
 
-// logDamage logs what is wrong with the disk. A node without peers cannot repair a log.
+// logDamage logs the damage that was found on the disk. It returns an error if the log is corrupt and the node has no peer to repair it.
 func (n *Node) logDamage(r *store.Recovered) error {
 	if r.CutBytes > 0 {
 		n.cfg.Logger.Warn("log ended in an incomplete record; removed it", zap.Int64("bytes", r.CutBytes))
@@ -127,8 +127,8 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applie
 	return nil
 }
 
-// corrupt wraps the error of data that was read but is invalid in ErrCorrupt. I/O errors must not be passed here: they may be
-// temporary, and the store reports damage itself.
+// corrupt wraps an error about invalid data in ErrCorrupt, unless the data merely has an unsupported version. I/O errors must not be passed
+// here: they may be temporary, and the store reports damage itself.
 func corrupt(err error) error {
 	if errors.Is(err, store.ErrVersion) || errors.Is(err, driver.ErrVersion) {
 		return err
@@ -149,13 +149,13 @@ func (n *Node) load(ctx context.Context) (*replica.Machine, error) {
 
 // replay replays the log since the checkpoint, and applies the rounds that this decides. It returns the number of events.
 func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events int, err error) {
-	err = n.readBatches(ctx, n.cfg.Disk.Replay, func(piece []*event.Event) {
-		events += len(piece)
-		for _, e := range piece {
+	err = n.readBatches(ctx, n.cfg.Disk.Replay, func(batch []*event.Event) {
+		events += len(batch)
+		for _, e := range batch {
 			n.trackOwnEvent(e)
 		}
-		n.feed.Add(piece)
-		l.driver.Replay(piece, n.cfg.Now())
+		n.feed.Add(batch)
+		l.driver.Replay(batch, n.cfg.Now())
 		r := l.driver.Ready()
 		for _, s := range applier.Stages(&r, 0) {
 			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) { // later rounds are not carried into the next epoch
@@ -171,20 +171,20 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 // readBatches decodes the events that the function read yields and passes them to f in batches, until ctx is done. The last batch may
 // be empty.
 func (n *Node) readBatches(ctx context.Context, read func(func(record []byte) error) error, f func([]*event.Event)) error {
-	piece := make([]*event.Event, 0, replayBatch)
+	batch := make([]*event.Event, 0, replayBatch)
 	err := read(func(record []byte) error {
 		e, _, err := event.Decode(record, n.domain)
 		if err != nil {
 			return corrupt(err)
 		}
-		if piece = append(piece, e); len(piece) == replayBatch {
-			f(piece)
-			piece = piece[:0]
+		if batch = append(batch, e); len(batch) == replayBatch {
+			f(batch)
+			batch = batch[:0]
 		}
 		return ctx.Err()
 	})
 	if err == nil {
-		f(piece)
+		f(batch)
 	}
 	return err
 }
@@ -200,7 +200,7 @@ func (n *Node) trackOwnEvent(e *event.Event) {
 type Salvage struct {
 	List     *membership.List
 	Machine  *replica.Machine
-	Position checkpoint.Position // the position at which a new graph would begin
+	Position checkpoint.Position // describes the state as the start of a new hashgraph
 	Time     int64               // consensus time of the last transaction, in ns
 }
 

@@ -19,11 +19,11 @@ import (
 const (
 	// servedWithin is how long a peer's request waits for a checkpoint that enough members have signed. The peer's own timeout is longer.
 	servedWithin = 8 * time.Second
-	// servedFor is how long a checkpoint stays open for the peer that was offered it. Meanwhile the state file cannot reuse old
-	// pages, and the next checkpoint has to wait if the file must be mapped again.
+	// servedFor is how long a checkpoint stays open for the peer to which it was offered. It is short because meanwhile the state file cannot
+	// reuse old pages, and the next checkpoint has to wait if the file outgrows its memory map.
 	servedFor = 30 * time.Second
-	// tickEvery is how often an idle cluster is given a tick (the no-op replica.Tick) while somebody waits for votes: members vote only
-	// every snapshotEvery rounds.
+	// tickEvery is how often a node submits a tick (the no-op replica.Tick) to an idle cluster while it waits for votes. The ticks make
+	// rounds advance, and members vote only every snapshotEvery rounds.
 	tickEvery = 20 * time.Millisecond
 )
 
@@ -122,8 +122,8 @@ func (s *server) serveRecords(r *transfer.CheckpointRequest, answer io.Writer) e
 	return w.End()
 }
 
-// awaitCertified waits until the last checkpoint is certified and of the given round or later, and returns it. Votes may have been
-// lost, or the cluster may be idle. So it resends this node's votes and submits ticks, which lead to a new checkpoint.
+// awaitCertified waits until the last checkpoint is certified and of the given round or later, and returns it. Since votes may have been
+// lost, it resends this node's votes. Since the cluster may be idle, it submits ticks, which lead to a new checkpoint.
 func (s *server) awaitCertified(ctx context.Context, round uint64) (*certified, error) {
 	n := s.node
 	if c, err := s.openCertified(round, n.ballots.Enough); c != nil || err != nil {
@@ -134,8 +134,8 @@ func (s *server) awaitCertified(ctx context.Context, round uint64) (*certified, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, servedWithin)
 	defer cancel()
-	nudge := time.NewTicker(tickEvery)
-	defer nudge.Stop()
+	ticker := time.NewTicker(tickEvery)
+	defer ticker.Stop()
 	for {
 		c, err := s.openCertified(round, n.ballots.Enough)
 		if c != nil || err != nil {
@@ -147,7 +147,7 @@ func (s *server) awaitCertified(ctx context.Context, round uint64) (*certified, 
 			return nil, errNothing
 		case <-n.stopped:
 			return nil, ErrStopped
-		case <-nudge.C:
+		case <-ticker.C:
 		}
 	}
 }

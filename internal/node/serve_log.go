@@ -21,8 +21,8 @@ import (
 // tailKept is how long the log after an offered checkpoint is kept for the peer, counted from the last read.
 const tailKept = 10 * time.Minute
 
-// tail is the log after a checkpoint that a peer was offered. It is needed because, while the peer fetches a large state, more
-// events are ordered than fit in memory.
+// tail is the log after a checkpoint that was offered to a peer. The peer needs it because, while it fetches a large state, more events are
+// ordered than this node can keep in memory.
 type tail struct {
 	*store.Tail
 	birth uint64 // the snapshot and the log together have all events created in this round or later

@@ -20,7 +20,7 @@ type Status struct {
 	Members   int    `json:"members"`   // size of the current list
 	Connected int    `json:"connected"` // peers that messages can be sent to
 	Quorum    bool   `json:"quorum"`    // submitted commands can be ordered soon; see Node.Quorum
-	State     string `json:"state"`     // observing, lost, behind, waiting, active, doubled, learning or leaving
+	State     string `json:"state"`     // observing, lost, behind, waiting, active, doubled (key used twice), learning or leaving
 	Round     uint64 `json:"round"`     // the round that is being decided
 	Epoch     uint64 `json:"epoch"`     // how often the cluster has gone through recovery
 	Index     uint64 `json:"index"`     // index of the last applied transaction
@@ -41,7 +41,7 @@ type Status struct {
 	StaleEvents   uint64         `json:"stale_events"`          // own events that will never be ordered
 	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature
 	Dropped       uint64         `json:"dropped"`               // events that the driver refused or dropped because of a limit
-	Disputes      uint64         `json:"disputes"`              // votes on which members disagreed about the state
+	Disputes      uint64         `json:"disputes"`              // how often a vote showed that members' states differ
 	Double        uint64         `json:"double"`                // sequence number of an event that another process signed with this node's key; 0: none
 	Disk          string         `json:"disk"`                  // why nothing can be written; empty: no problem
 	Withdrawn     string         `json:"withdrawn"`             // why the node has closed its clients and admits none; empty: it serves them
@@ -51,7 +51,7 @@ type Status struct {
 	ClockAhead    *time.Duration `json:"clock_ahead,omitempty"` // how far the system clock is ahead of the members' median, in ns; nil: unknown
 	Machine       replica.Counts `json:"machine"`
 
-	Peers []PeerStatus `json:"peers"` // all other members, by slot; empty until the loop has run
+	Peers []PeerStatus `json:"peers"` // all other members, in list order; empty until consensus has started
 }
 
 // Mark identifies a stream up to an index. If two nodes have the same index but different hashes, they have applied different
@@ -65,11 +65,11 @@ func markOf(c *checkpoint.Chain) Mark {
 	return Mark{Index: c.Index, Hash: hex.EncodeToString(c.Hash[:])}
 }
 
-// PeerStatus tells how this node sees another member.
+// PeerStatus describes another member as this node sees it.
 type PeerStatus struct {
 	Member    int           `json:"member"`
 	Connected bool          `json:"connected"` // messages can be sent to it
-	Lag       uint64        `json:"lag"`       // how many events this node has made since the last one that the peer has built on
+	Lag       uint64        `json:"lag"`       // how many events this node has made since the last one that the peer's events refer to
 	Delay     time.Duration `json:"delay"`     // estimated time that a message takes to it
 	Deaths    uint64        `json:"deaths"`    // how often it was declared dead
 
@@ -81,8 +81,8 @@ type PeerStatus struct {
 	Forks         uint64        `json:"forks"`          // how often it has signed two events with one sequence number; 0 for a correct member
 	BadSignatures uint64        `json:"bad_signatures"` // events and votes from it that were refused for their signature
 	Slowed        time.Duration `json:"slowed"`         // how long it was throttled for sending useless messages or too many requests
-	Handed        uint64        `json:"handed"`         // approximate number of bytes that it was sent because it asked
-	Again         uint64        `json:"again"`          // how many of those bytes it had been sent before
+	Handed        uint64        `json:"handed"`         // approximate number of bytes that were sent to it at its request
+	Again         uint64        `json:"again"`          // how many of those bytes had been sent to it before
 }
 
 // Status returns the current status.
@@ -147,17 +147,17 @@ func (b *shared) Index() uint64 { return b.applied.Index.Load() }
 // Restored reports whether the data on disk has been read. Before that, nothing is served and submissions have no effect yet.
 func (b *shared) Restored() bool { return b.restored.Load() }
 
-// Quorum reports whether what is submitted now can be expected to be ordered soon: with this node, a supermajority
-// is up and connected, and the node may create events.
+// Quorum reports whether a command submitted now can be expected to be ordered soon: a supermajority, including this node, is up and
+// connected, and the node may create events.
 func (n *Node) Quorum() bool {
 	p := n.driverStatus.Load()
 	return p != nil && p.Err == nil && n.diskErr.Load() == nil && takesPart(p.State) &&
 		int(n.connected.Load())+1 >= n.quorum
 }
 
-// Stalled reports whether nothing more is ordered, because too few peers are connected or ordering has stopped for good. A node that
-// makes no events yet after its start is not stalled: it may still have to apply much that is already ordered. A node whose key another
-// process uses is not stalled either, because the other members continue.
+// Stalled reports whether nothing more is ordered, because too few peers are connected or ordering has stopped permanently. A node that
+// makes no events yet after its start is not stalled: it may still have to apply many transactions that are already ordered. A node whose
+// key another process uses is not stalled either, because the other members continue.
 func (n *Node) Stalled() bool {
 	p := n.driverStatus.Load()
 	return p != nil && takesPart(p.State) && !n.Quorum()

@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// memberState is what the state machine knows about whether a member is alive.
+// memberState holds the state machine's information on whether a member is alive.
 type memberState struct {
 	incarnation uint64
 	connections bool   // it has client connections or bridges
@@ -18,8 +18,8 @@ type memberState struct {
 	deaths      uint64 // how often it was declared dead
 }
 
-// watchMembers copies the members' states for the loop, and logs who was declared dead since the last call. The applier calls it before
-// handleOwnResults, so that a suspicion is not submitted twice.
+// watchMembers copies the members' states for the consensus loop, and logs which members were declared dead since the last call. The
+// applier calls it before handleOwnResults, so that the loop sees an applied suspicion and does not submit it again.
 func (n *Node) watchMembers(m *replica.Machine) {
 	last := n.memberStates.Load()
 	now := make([]memberState, 0, 16) // stays on the stack; it is copied only in the rare case of a change
@@ -70,7 +70,7 @@ func (l *loop) suspect(now int64) {
 		return member != l.node.cfg.Self && !l.node.peers[member].connected && s.connections && !s.mine
 	})
 	for member, s := range *members {
-		if !s.connections { // a recovering member admits clients a little before this node learns of its recovery
+		if !s.connections { // a member that has caught up admits clients before this node learns of it; do not suspect it at once
 			l.sparedUntil[member] = now + l.absences.Timeout/2
 		}
 	}
@@ -87,9 +87,9 @@ func (l *loop) suspect(now int64) {
 	}
 }
 
-// submitSuspicion submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because all
-// others may reach it well. For a connected member a fraction of the timeout is enough: each of its transactions clears the
-// suspicions, and a lagging member still submits some.
+// submitSuspicion submits a suspicion or its withdrawal. The same member is suspected again only after another timeout, because the other
+// members may have no trouble reaching it. For a connected member the pause is only a fraction of the timeout: each of its transactions
+// clears the suspicions against it, and a lagging member still submits some, so the suspicion must be renewed sooner.
 func (l *loop) submitSuspicion(slot int, now int64, s *replica.Suspect) {
 	l.node.suspecting.Add(1)
 	if l.node.pool.TrySubmit(fair.Key{}, s, replica.Token{Owner: l.node.shared, Kind: tokenSuspect}) != nil {

@@ -12,18 +12,18 @@ const (
 	emptyCost     = int64(10 * time.Microsecond)  // a message without a new event
 	knownCost     = int64(5 * time.Microsecond)   // an event that was verified before
 	verifyCost    = int64(100 * time.Microsecond) // verifying a vote, or an event that is too old or forged
-	maxAnswerCost = int64(10 * time.Millisecond)  // cap on the measured time to answer a message: more is not the peer's fault
+	maxAnswerCost = int64(10 * time.Millisecond)  // cap on the measured time to answer; a longer time is not the peer's fault
 )
 
-// The cost in ns of a byte that a peer asked for, and of a byte that it had been sent before. They allow a peer 64 MiB/s, or about
-// 16 MiB/s of repeated bytes. A correct peer seldom asks twice, but does so when it catches up and an answer is late.
+// These are the costs, in ns, of a byte that a peer asked for, and of a byte that was sent to it before. They allow a peer 64 MiB/s, or
+// about 16 MiB/s of repeated bytes. A correct peer seldom asks twice, but does so when it catches up and an answer is late.
 const (
 	sentCost   = 3
 	resentCost = 12
 )
 
-// A peer may use 1/wasteShare of a core for such work, with bursts of wasteBurst ns. Correct peers stay far below that: they send an
-// event as soon as they have it, and pass each on once or twice. A peer that uses more is read more slowly.
+// A peer's useless messages and requests may take 1/wasteShare of a core, with bursts of wasteBurst ns. Correct peers stay far below that:
+// they send an event as soon as they have it, and pass each on once or twice. A peer that uses more is read more slowly.
 const (
 	wasteShare = 5
 	wasteBurst = int64(time.Second / wasteShare)
@@ -34,7 +34,7 @@ const (
 type throttle struct {
 	owed   int64        // time used beyond the peer's share, in ns
 	last   int64        // when the field owed was last updated
-	asked  atomic.Int64 // cost that the loop has added since then, in ns
+	asked  atomic.Int64 // cost that the consensus loop has added since that update, in ns
 	slowed atomic.Int64 // total time for which the peer was not read, in ns
 }
 
@@ -63,8 +63,8 @@ func (n *Node) throttlePeer(from int, cost int64) {
 }
 
 // wastedCost returns the cost in ns of a message's events that are already known or too old, and the number of the other events. Known
-// events cost little, because they are not verified. A node that catches up receives many of both kinds: it asks several peers, some
-// of them twice, and has moved on when they answer.
+// events cost little, because they are not verified. A node that catches up receives many of both kinds: it asks several peers, some of
+// them twice, and may no longer need the events when the answers arrive.
 func (n *Node) wastedCost(events []*event.Event) (cost int64, fresh int) {
 	ancient := uint64(0)
 	if p := n.driverStatus.Load(); p != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
-// tickInterval is the shortest time between two ticks (no-op commands that advance consensus time) of a node, in ns. It is also how
-// long each node waits for the one in the slot before it to submit a tick.
+// tickInterval is the shortest time between two ticks (no-op commands that advance consensus time) of a node, in ns. It is also how long
+// each node waits for the previous member in the list to submit a tick.
 const tickInterval = int64(time.Second)
 
 // deadline is the consensus time at which the state machine has something to do, and the node that is responsible for it.
@@ -18,8 +18,8 @@ type deadline struct {
 	node int
 }
 
-// watchDeadline copies the state machine's deadline for the loop. The applier calls it before handleOwnResults, so that a tick is not
-// submitted twice.
+// watchDeadline copies the state machine's deadline for the consensus loop. The applier calls it before handleOwnResults, so that the loop
+// does not submit a second tick for a deadline that has already passed.
 func (n *Node) watchDeadline(m *replica.Machine) {
 	var next *deadline
 	if at, node, ok := m.Deadline(); ok {
@@ -66,12 +66,12 @@ func (n *Node) handleOwnResults(results []replica.Result) {
 	}
 }
 
-// nextTick returns when this node should submit a tick, by Config.Now, or 0 for never.
+// nextTick returns when this node should submit a tick, on the clock Config.Now, or 0 for never.
 //
-// Without transactions consensus time stands still, and the state machine's deadlines never pass. So a node submits a tick when its
-// own clock passes a deadline: first the responsible node, then the one in the next slot, in case the first is down or late. If the
-// tick's consensus time is too early, another follows, but only after the first is applied; otherwise ticks would pile up without a
-// quorum.
+// Without transactions consensus time stands still, and the state machine's deadlines never pass. So a node submits a tick when its own
+// clock passes a deadline: first the responsible node, then the next member in the list, in case the first is down or late. If the tick's
+// consensus time is still before the deadline, another tick follows, but only after the first is applied; otherwise ticks would pile up
+// while there is no quorum.
 //
 // A node that is suspected to be dead also submits a tick, to prove that it is alive. A node that does not keep up submits none, so
 // that the others take over its work.
@@ -92,7 +92,7 @@ func (l *loop) nextTick() int64 {
 	return max(due, l.ticked+tickInterval)
 }
 
-// tick submits a tick if one is due. If the pool is full, none is needed.
+// tick submits a tick if one is due. If the pool is full, none is needed, because the waiting transactions advance the time.
 func (l *loop) tick(now int64) {
 	at := l.nextTick()
 	if at == 0 || at > now {

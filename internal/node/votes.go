@@ -16,14 +16,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// snapshotEvery is the number of rounds between two snapshots. At each one the members compare their states, and a node may write a
-// checkpoint. It must be the same on all members.
+// snapshotEvery is the number of rounds between two consensus snapshots. At each snapshot the members compare their states, and a node may
+// write a checkpoint. It must be the same on all members.
 const snapshotEvery = 32
 
 // voter casts this node's votes on its state, collects those of the peers, and stops the node if it is outvoted.
 type voter struct {
 	node     *Node
-	voted    atomic.Pointer[[]*checkpoint.Position] // the latest positions on which this node voted, the oldest first
+	voted    atomic.Pointer[[]*checkpoint.Position] // describes the latest states on which this node voted, the oldest first
 	disputed sync.Once                              // logs the first time that members disagree
 }
 
@@ -117,9 +117,9 @@ func (v *voter) divergence(round uint64) error {
 // without one.
 const certifiedWithin = time.Second
 
-// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The certificate
-// is needed when all members start from copies of their directories: the copies may be too far apart for the members to vote on the
-// same round.
+// awaitCertificate waits for the certificate that is stored with a checkpoint, and returns nil if votes are missing. The stored certificate
+// is needed when all members start from copies of their directories: the copies may be so many rounds apart that the members cannot vote on
+// a common round to make a new one.
 func (v *voter) awaitCertificate(ctx context.Context, of checkpoint.OwnVote) []byte {
 	for end := time.Now().Add(certifiedWithin); ; {
 		if votes := v.node.ballots.Certificate(of.Round, of.Digest); votes != nil {
@@ -139,15 +139,15 @@ func (v *voter) positions() []*checkpoint.Position {
 	return nil
 }
 
-// keepPosition records a position on which this node votes. Only the applier calls it.
+// keepPosition records the description of a state on which this node votes. Only the applier calls it.
 func (v *voter) keepPosition(p *checkpoint.Position) {
 	list := append(slices.Clone(v.positions()), p)
 	v.voted.Store(new(list[max(0, len(list)-checkpoint.VotesKept):]))
 }
 
-// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate can be had. After a change of
-// members, one more vote than there can be faulty members is enough. The newcomer cannot vote yet, so faulty members could
-// otherwise keep it out by making events but not voting.
+// fallbackVotes returns how many votes a checkpoint needs to be accepted when no full certificate is available. After a change of members,
+// f+1 votes are enough, where f members may be faulty. A new member cannot vote before it has the state, so faulty members could otherwise
+// keep it out by making events but not voting.
 func (v *voter) fallbackVotes() int {
 	if v.node.list.Number > 1 {
 		return v.node.ballots.Faults + 1

@@ -12,7 +12,7 @@ import (
 )
 
 // Link proves the transition from one epoch to the next. It holds the seals, sorted by creator: the signed recovery reports in which
-// members name the next epoch's first state. At least a supermajority has signed, and each seal lists all other members as excluded.
+// members name the next epoch's first state. At least a supermajority has signed, and each seal lists the non-signers as excluded.
 //
 // If the epoch ended because the members changed, the link holds that change instead.
 type Link struct {

@@ -10,9 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Members that were restored with --new-cluster begin with another cluster's state. No events lead to that state. So they cannot
-// catch up with each other if their backups differ, and a member without data can only fetch a state that enough others vote for.
-// Nothing tells which backup the operator meant, so the members wait and say what is wrong.
+// Members that were restored with --new-cluster begin with another cluster's state, which cannot be rebuilt from any events. So they cannot
+// catch up with each other if their backups differ, and a member without data can only fetch a state that enough others vote for. The
+// members cannot know which backup the operator meant, so they wait and report the problem.
 
 const sameBackup = "restore the same backup on all nodes"
 
@@ -25,9 +25,9 @@ func (c *Coordinator) JustRestored() bool {
 	return c.cfg.NewClusterRound > 0 && c.members > 1 && p != nil && p.Pending == c.cfg.NewClusterRound+1
 }
 
-// backupGroups groups the members' slots by the state that they begin with.
+// backupGroups groups the members by the state that they begin with. Members are identified by their positions in the list (slots).
 type backupGroups struct {
-	same    []int // members with this node's backup; if this node has no data, with the first backup that a member has
+	same    []int // members with this node's backup or, if this node has no data, with the first backup that a peer reports
 	other   []int // members with other data
 	empty   []int // members without data
 	unknown int   // how many members have not reported
@@ -43,15 +43,15 @@ func (c *Coordinator) groupByBackup(p *driver.Status) (s backupGroups) {
 		return s
 	}
 	for member := range c.cfg.List.Members {
-		switch stand, known := c.rules.Known(member, c.cfg.Now()); {
-		case !known || slices.Contains(p.Absent, member) || stand.Round == 0 && stand.State == unreported:
+		switch report, known := c.rules.Known(member, c.cfg.Now()); {
+		case !known || slices.Contains(p.Absent, member) || report.Round == 0 && report.State == unreported:
 			s.unknown++
-		case stand.Round == 0:
+		case report.Round == 0:
 			s.empty = append(s.empty, member)
-		case chosen != nil && differ(stand, chosen):
+		case chosen != nil && differ(report, chosen):
 			s.other = append(s.other, member)
 		default:
-			chosen, s.same = cmp.Or(chosen, stand), append(s.same, member)
+			chosen, s.same = cmp.Or(chosen, report), append(s.same, member)
 		}
 	}
 	if len(s.same) == 0 {

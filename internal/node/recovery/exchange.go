@@ -137,7 +137,7 @@ func (c *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]by
 	return c.encode(&s), nil
 }
 
-// askAgain makes Run ask a peer again that has moved to a later epoch without reconnecting.
+// askAgain makes Run send a new request to a peer that has moved to a later epoch without reconnecting.
 func (c *Coordinator) askAgain(peer int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

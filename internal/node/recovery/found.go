@@ -15,12 +15,12 @@ var (
 	// ErrNotFounding means that the node waits for nobody.
 	ErrNotFounding = errors.New("this node does not wait to found a cluster")
 
-	errAllHere     = errors.New("no member is missing: they will continue without intervention; stop one that stays behind")
+	errAllHere     = errors.New("no member is missing: the members will continue by themselves; if one does not catch up, stop it")
 	errNoReportYet = errors.New("a connected member has not reported yet whether it has data; try again in a moment")
 )
 
-// Found lets the node go on without the members that it waits for, and returns them. The node may be waiting to found a cluster, or
-// to recover one whose members have lost events that they signed. Data that only the missing members have is lost.
+// Found lets the node go on without the members that it waits for, and returns them. The node may be waiting to start (found) a new
+// cluster, or to recover one whose members have lost events that they signed. Data that only the missing members have is lost.
 func (c *Coordinator) Found() (without []int, err error) {
 	p := c.cfg.Node.DriverStatus()
 	if p == nil || c.cfg.Self < 0 {
@@ -41,7 +41,7 @@ func (c *Coordinator) Found() (without []int, err error) {
 	return p.Absent, nil
 }
 
-// Founded reports whether the driver is to found the cluster without the missing members. It clears that request.
+// Founded reports whether the operator has asked to start the cluster without the missing members. It returns true once per request.
 func (c *Coordinator) Founded() bool { return c.founded.Swap(false) }
 
 // giveUp lets this node continue without the members that are not connected or were restored from another backup. It takes effect
@@ -49,11 +49,11 @@ func (c *Coordinator) Founded() bool { return c.founded.Swap(false) }
 func (c *Coordinator) giveUp(p *driver.Status) (without []int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	seeds := c.groupByBackup(p)
-	if err := c.refuse(&seeds); err != nil {
+	groups := c.groupByBackup(p)
+	if err := c.refuse(&groups); err != nil {
 		return nil, err
 	}
-	without = slices.Compact(slices.Sorted(slices.Values(append(c.away(), seeds.other...))))
+	without = slices.Compact(slices.Sorted(slices.Values(append(c.away(), groups.other...))))
 	nothing := c.hasNothing(p)
 	switch {
 	case nothing && len(p.Absent) > len(without):

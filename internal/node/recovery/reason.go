@@ -11,20 +11,20 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
-// HowToFound is the end of the Reason while the node waits for members that are not connected.
+// HowToFound is the end of the text that Reason returns while the node waits for members that are not connected.
 const HowToFound = "; start every member, or see foxmq found --help"
 
-// AllLost is the start of the Reason when the cluster had data and no member has any left.
+// AllLost is the start of the text that Reason returns when the cluster had data and no member has any left.
 const AllLost = "all members have lost their data"
 
-// AwaitsFound is the start of the Reason when the operator has run "foxmq found" on this node, to go on without missing members, but
-// not yet on all other nodes.
+// AwaitsFound is the start of the text that Reason returns when the operator has run "foxmq found" on this node, to go on without missing
+// members, but has not yet run it on all other nodes.
 const AwaitsFound = "waiting for foxmq found on "
 
-// askOthers is the end of the Reason when this node cannot tell why the members' states differ.
+// askOthers is the end of the text that Reason returns when this node cannot tell why the members' states differ.
 const askOthers = "; if this lasts, see foxmq health on the others"
 
-// Reason returns what keeps a node with that driver status from making events, or "".
+// Reason explains to an operator why a node with the given driver status makes no events. It returns "" if the node is not waiting.
 func (c *Coordinator) Reason(p *driver.Status) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,8 +63,8 @@ func (c *Coordinator) lostAll(p *driver.Status) string {
 	if len(p.Absent) > 0 {
 		return ""
 	}
-	if seeds := c.groupByBackup(p); len(seeds.same) > 0 {
-		return "waiting for the state of " + c.name(seeds.same) + ", restored from a backup"
+	if groups := c.groupByBackup(p); len(groups.same) > 0 {
+		return "waiting for the state of " + c.name(groups.same) + ", restored from a backup"
 	}
 	const remedy = "; restore it or a backup on all nodes, or run foxmq found to start empty"
 	if c.cfg.Past != "" {
@@ -99,7 +99,7 @@ func (c *Coordinator) away() (members []int) {
 	return members
 }
 
-// name returns text such as "members 1, 2" for the members in these slots.
+// name returns text such as "members 1, 2" for the members at these positions in the list.
 func (c *Coordinator) name(slots []int) string {
 	members := c.cfg.List.Numbers(slots)
 	names := make([]string, len(members))

@@ -2,8 +2,8 @@
 // exchange recovery reports, agree on a state by sealing (signing) it, and begin the next epoch (a new hashgraph) with it. A link is
 // the signed proof of how one epoch ended and the next began.
 //
-// Package epoch has the rules. This package talks to the peers, signs, and stores on disk what the node has committed to. It also
-// handles the operator's command to go on without missing members, and explains what the node waits for.
+// Package epoch has the rules. This package exchanges the reports with the peers, signs them, and records the node's seal and links on
+// disk. It also handles the operator's command to go on without missing members, and explains what the node waits for.
 package recovery
 
 import (
@@ -41,7 +41,7 @@ const (
 	answerWithin = 2 * time.Second
 )
 
-// Node is what a Coordinator needs from its node.
+// Node is the interface through which a Coordinator uses its node.
 type Node interface {
 	// DriverStatus returns the driver's latest status, nil before the first one.
 	DriverStatus() *driver.Status
@@ -55,7 +55,7 @@ type Node interface {
 	// ExchangeReports sends a peer this node's report, and returns the answer of at most limit bytes. The result old is true if the peer's
 	// program does not support epochs.
 	ExchangeReports(ctx context.Context, peer int, report []byte, limit int64) (answer []byte, old bool, err error)
-	// ReceiveLinks receives links, beginning at the current epoch, that include a change of members. It must not call the Coordinator.
+	// ReceiveLinks is given a peer's links from the current epoch on, if they include a change of members. It must not call the Coordinator.
 	ReceiveLinks(peer int, links []epoch.Link)
 	// Wake makes the node's loop consult the Coordinator again.
 	Wake()
@@ -66,11 +66,11 @@ type Node interface {
 // Config describes a node and its situation at the start.
 type Config struct {
 	Node            Node
-	Self            int // slot in List; negative: the node is not a member, and only learns of new epochs
+	Self            int // this node's position in List; negative: it is not a member, and only learns of new epochs
 	List            *membership.List
 	Founders        []*ecdsa.PublicKey
 	Key             *ecdsa.PrivateKey
-	First           event.Domain // the domain of the first epoch
+	First           event.Domain // the domain (the hash that binds signatures to an epoch) of the first epoch
 	Epoch           uint64       // the current epoch
 	Domain          event.Domain // the domain of the current epoch
 	Notes           epoch.Notes  // the epoch notes that are on the disk
@@ -90,12 +90,12 @@ type Coordinator struct {
 	cfg             Config
 	members         event.Members
 	news            pace.Signal // raised to make Run check at once
-	waits           atomic.Bool // the node makes no events
+	waits           atomic.Bool // the node must make no events until the members have agreed on a state
 	mayBegin        atomic.Bool // the node may make events although it has forgotten earlier ones
 	mayFound        atomic.Bool // the node may make events although no member has made any
 	sealing         atomic.Bool // the node has sealed a state, or is about to
 	needsCheckpoint atomic.Bool // only a checkpoint can bring the node to its peers' state
-	founded         atomic.Bool // the driver is to found the cluster without the missing members
+	founded         atomic.Bool // the operator has asked to start the new cluster without the missing members
 
 	mu           sync.Mutex
 	rules        *epoch.Recovery      // guarded by mu
@@ -105,7 +105,7 @@ type Coordinator struct {
 	report       event.RecoveryReport // this node's signed report; guarded by mu
 	acknowledged []event.Domain       // by slot: the Next field of this node's last report that the peer has answered; guarded by mu
 	lastLogged   string               // the reason that was last logged; guarded by mu
-	behindSince  int64                // since when a peer has been ahead without any event arriving; 0: none is; guarded by mu
+	behindSince  int64                // since when a peer has been ahead while no event arrived; 0: no such peer; guarded by mu
 }
 
 // New returns a Coordinator. Run starts it.
@@ -120,10 +120,10 @@ func New(cfg Config) *Coordinator {
 	return c
 }
 
-// Waits reports whether the node makes no events until the members have agreed.
+// Waits reports whether the node must make no events until the members have agreed on a state.
 func (c *Coordinator) Waits() bool { return c.waits.Load() }
 
-// Sealing reports whether the node has sealed a state or is about to. Everything that leads to that state must then be durable.
+// Sealing reports whether the node has sealed a state or is about to. All events that lead to that state must then be durable.
 func (c *Coordinator) Sealing() bool { return c.sealing.Load() }
 
 // NeedsCheckpoint reports whether the node can reach its peers' state only by fetching a checkpoint.
@@ -151,8 +151,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 // Wake makes Run check at once.
 func (c *Coordinator) Wake() { c.news.Raise() }
 
-// updateReport updates this node's recovery report and returns it, signed. The result concerned is true if any member needs recovery.
-// Whatever the report commits the node to is written to disk first.
+// updateReport updates this node's recovery report and returns it, signed. The result concerned is true if any member needs recovery. If
+// the report says that the node has lost events or sealed a state, that is written to disk first.
 func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport, concerned bool, err error) {
 	me := c.self(ctx)
 	c.mu.Lock()
@@ -185,8 +185,8 @@ func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport,
 	return s, c.rules.Concerned(now), nil
 }
 
-// self describes this node's state for the rules. The state with which an epoch would begin is only computed while the node waits
-// for recovery.
+// self describes this node's state for package epoch. The state with which an epoch would begin is only computed while the node waits for
+// recovery.
 func (c *Coordinator) self(ctx context.Context) (me epoch.Self) {
 	c.mu.Lock()
 	waits, forgotten := c.report.Waits, c.notes.Forgotten
@@ -218,13 +218,13 @@ func (c *Coordinator) hasNothing(p *driver.Status) bool { return p.Founding && !
 func (c *Coordinator) endEpochIfSealed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l, heard := c.rules.Link(&c.report), 0
+	l, answered := c.rules.Link(&c.report), 0
 	for _, next := range c.acknowledged {
 		if next == c.report.Next {
-			heard++
+			answered++
 		}
 	}
-	if l == nil || heard < min(c.members.Faulty()+1, len(c.acknowledged)-1) {
+	if l == nil || answered < min(c.members.Faulty()+1, len(c.acknowledged)-1) {
 		return
 	}
 	if err := c.leave([]epoch.Link{*l}); err != nil {
@@ -232,7 +232,7 @@ func (c *Coordinator) endEpochIfSealed() {
 	}
 }
 
-// leave stores the links to a later epoch, and stops the node. Only the first links that it stores count. The caller holds mu.
+// leave stores the links to a later epoch, and stops the node. Once it has succeeded, further calls do nothing. The caller holds mu.
 func (c *Coordinator) leave(links []epoch.Link) error {
 	if c.left {
 		return nil
@@ -274,7 +274,7 @@ func (c *Coordinator) End() bool {
 	return c.ended
 }
 
-// Switch stores the link of a change of members whose state the node has, and returns the notes of the next epoch.
+// Switch stores the link of a change of members, and returns the next epoch's notes. The node must have that epoch's first state.
 func (c *Coordinator) Switch(l epoch.Link) (epoch.Notes, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -289,7 +289,7 @@ func (c *Coordinator) Switch(l epoch.Link) (epoch.Notes, error) {
 	return next, err
 }
 
-// Forbids reports whether the node may make no events.
+// Forbids reports whether recovery forbids the node to make events.
 func (c *Coordinator) Forbids(p *driver.Status) bool {
 	return c.waits.Load() || p.Memory == driver.Forgotten && !c.mayBegin.Load() || p.Founding && !c.mayFound.Load()
 }
@@ -315,7 +315,7 @@ func (c *Coordinator) storeFlags(forgotten, sealed bool) error {
 	return err
 }
 
-// eventPatience is how long a node without events waits for one, while a peer is ahead, before it fetches a checkpoint, in ns.
+// eventPatience is how long, in ns, a node that has no events waits for some while a peer is ahead. Then it fetches a checkpoint.
 const eventPatience = int64(3 * time.Second)
 
 // checkNeedsCheckpoint finds out whether this node, which has no data, can reach a peer's state only by fetching a checkpoint. That

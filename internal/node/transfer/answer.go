@@ -13,8 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// A peer's answer must arrive at MinRate, in bytes per second, and may fall behind that by at most Patience. The slack covers
-// the time until the answer begins, and pauses of the peer or the network. A link of 1 Mbit/s is twice as fast as needed.
+// A peer's answer must arrive at MinRate, in bytes per second, and may fall behind that by at most Patience. The slack covers the time
+// until the answer begins, and pauses of the peer or the network. MinRate is about half the speed of a 1 Mbit/s link.
 const (
 	MinRate  = 64 << 10
 	Patience = 10 * time.Second

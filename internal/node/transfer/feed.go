@@ -10,8 +10,8 @@ import (
 // feedBytes bounds the size of a feed. Each event counts as its payload plus feedEach.
 const feedBytes, feedEach = 64 << 20, 2 << 10
 
-// Feed holds the latest events of a graph, parents first. It serves nodes that do not gossip in that graph: future members, and members
-// that had not reached its end when the others switched to the next list.
+// Feed holds the latest events of a hashgraph, parents first. It serves nodes that get no gossip of that graph: future members, and members
+// that had not reached the graph's last round when the others switched to the next list of members.
 //
 // Concurrency: safe for use by many goroutines.
 type Feed struct {
@@ -46,7 +46,7 @@ func (f *Feed) trim(bytes int) {
 	}
 }
 
-// Limit drops the oldest events until the feed is no larger than that many events with that many bytes of payload.
+// Limit drops the oldest events until the feed is no larger than a feed with the given number of events and total payload bytes.
 func (f *Feed) Limit(events, bytes int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -78,7 +78,7 @@ func (f *Feed) announce() {
 	}
 }
 
-// Start returns the offset of the oldest event. ok is false if that event is too new for a node that is deciding the round.
+// Start returns the offset of the oldest event. ok is false if a node that is deciding the given round needs older events than that.
 func (f *Feed) Start(round uint64) (offset uint64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package transfer has what nodes use to ask each other for checkpoints, logs and recent events: the encoding of the requests,
-// readers for the answers, and the containers from which the answers are served (Shelf, Feed). Package node decides when to ask
-// and what to answer.
+// Package transfer has the code with which nodes ask each other for checkpoints, logs and recent events: the encoding of the requests,
+// readers for the answers, and the containers from which the answers are served (Shelf, Feed). Package node decides when to ask and what to
+// answer.
 package transfer
 
 import (
@@ -10,16 +10,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// The requests that nodes send each other. docs/wire.md describes them and their answers.
+// This file defines the requests that nodes send each other. docs/wire.md describes them and their answers.
 
 // The first byte of a request.
 const (
 	AskCheckpoint = 1 // a CheckpointRequest
 	AskLog        = 2 // a LogRequest
-	AskLevel      = 3 // which machine levels the peer supports; nothing follows
-	AskPromise    = 4 // the peer's signed consent to a higher machine level
-	AskReport     = 5 // the peer's recovery report; this node's own follows
-	AskLinks      = 6 // the signed proofs of how each epoch ended, from a given one on
+	AskLevel      = 3 // asks which machine levels the peer supports; the request has no further bytes
+	AskPromise    = 4 // asks for the peer's signed consent to a higher machine level
+	AskReport     = 5 // asks for the peer's recovery report; the rest of the request is this node's report
+	AskLinks      = 6 // asks for the signed proofs of how each epoch ended, from a given epoch on
 	AskFeed       = 7 // a FeedRequest
 	AskReady      = 8 // asks a member to submit the replica.Confirm that follows
 )
@@ -42,7 +42,7 @@ func (r *CheckpointRequest) Append(dst []byte) []byte {
 	return append(dst, r.After...)
 }
 
-// DecodeCheckpointRequest reads what CheckpointRequest.Append has written.
+// DecodeCheckpointRequest decodes the output of CheckpointRequest.Append.
 func DecodeCheckpointRequest(b []byte) (*CheckpointRequest, error) {
 	const fixed = 1 + sha256.Size + 8
 	if len(b) < fixed || b[0] != AskCheckpoint {
@@ -61,7 +61,7 @@ func (r *LogRequest) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, AskLog), r.Birth)
 }
 
-// DecodeLogRequest reads what LogRequest.Append has written.
+// DecodeLogRequest decodes the output of LogRequest.Append.
 func DecodeLogRequest(b []byte) (*LogRequest, error) {
 	if len(b) != 1+8 || b[0] != AskLog {
 		return nil, codec.ErrMalformed
@@ -72,7 +72,7 @@ func DecodeLogRequest(b []byte) (*LogRequest, error) {
 // FeedRequest asks for an epoch's events that were created in round Birth or later, including future ones.
 type FeedRequest struct {
 	Epoch, Birth uint64
-	Pending      uint64 // the round that the asking node decides
+	Pending      uint64 // the round that the asking node is deciding
 }
 
 // Append appends the request's encoding.

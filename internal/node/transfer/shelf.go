@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Shelf keeps open the checkpoint or log (the item) that each peer was offered last, so that the peer can resume after a broken
-// connection, whatever other peers ask for. An item is closed once it is neither kept nor in use.
+// Shelf keeps open the checkpoint or log (the item) that was last offered to each peer, so that the peer can resume after a broken
+// connection, even if other peers have asked for newer ones. An item is closed once it is neither kept nor in use.
 //
 // Concurrency: safe for use by many goroutines.
 type Shelf[T interface{ Close() }] struct {
@@ -91,7 +91,7 @@ func (s *Shelf[T]) expire(now time.Time) {
 	}
 }
 
-// Holds reports whether any item has more than that many users. The shelf counts as one.
+// Holds reports whether any item has more than the given number of users. The shelf itself counts as one user.
 func (s *Shelf[T]) Holds(users int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

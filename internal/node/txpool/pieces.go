@@ -13,8 +13,8 @@ import (
 // The state machine must be at a level that supports pieces.
 func (p *Pool) Split() { p.splits.Store(true) }
 
-// encodeLarge encodes a publish whose encoding takes at most the given size. It copies the payload, which comes last, in steps: a copy
-// cannot be preempted, and one of several MiB into new memory would hold up the garbage collector, and with it every goroutine.
+// encodeLarge encodes a publish whose encoding takes at most the given size. It copies the payload, which comes last, in steps. A copy
+// cannot be preempted, so copying several MiB at once would hold up the garbage collector, and with it every goroutine.
 func encodeLarge(p replica.Publish, size int) []byte {
 	payload := p.Message.Payload
 	p.Message.Payload = nil
@@ -64,7 +64,7 @@ func (p *Pool) popPiece(t transaction) transaction {
 
 func (t *transaction) asPiece() replica.Piece { return replica.PieceOf(t.command, int(t.piece)) }
 
-// size returns how many bytes follow the transaction's header at most.
+// size returns an upper bound on the transaction's size in an event, without its header.
 func (t *transaction) size() int {
 	if t.split {
 		return replica.MaxPieceHead + len(t.asPiece().Data)

@@ -21,17 +21,17 @@ import (
 // the bound in bytes also bounds the number of transactions.
 const transactionOverhead = 256
 
-// credit is how much a client that submits little may send ahead of clients that always have more, in bytes with overhead.
+// credit is how many bytes, with overhead, a client that submits little may send ahead of clients that always have commands waiting.
 const credit = 1 << 20
 
 // Pool holds the transactions that were submitted on this node and are not applied yet. They pass through two queues. The first,
-// Pool.waiting, serves the clients fairly. The second, Pool.flying, has the transactions in flight: they have a number and are in an
-// event. A transaction stays there until it is applied: if its event goes stale, another event carries it, with the same number.
+// Pool.waiting, serves the clients fairly. The second, Pool.flying, has the transactions in flight: they have a number and are in an event.
+// They stay there until they are applied. If an event goes stale (is never ordered), a new one carries them with the same numbers.
 //
 // Concurrency: safe for use by many goroutines.
 type Pool struct {
-	room        *room  // Submit takes room; it is released when the transaction is applied
-	wake        func() // called without mu held when there is something new for an event
+	room        *room  // the pool's capacity; Submit reserves bytes, which are released when the transaction is applied
+	wake        func() // called without mu held when a transaction can be put into an event
 	incarnation atomic.Uint64
 	splits      atomic.Bool // long publishes are cut into pieces
 	stopped     atomic.Bool
@@ -66,7 +66,7 @@ type transaction struct {
 
 func (t *transaction) large() bool { return t.split || t.cost >= largeCost }
 
-// New returns an empty pool with room for that many bytes. It calls wake when there is something new for the loop that makes events.
+// New returns an empty pool with a capacity of the given bytes. It calls wake when a transaction can be put into an event.
 func New(bytes int, wake func()) *Pool {
 	return &Pool{
 		room:    newRoom(bytes),
@@ -78,7 +78,7 @@ func New(bytes int, wake func()) *Pool {
 	}
 }
 
-// Withdraw takes a client's CONNECT back, if it is in no event yet. The token's Owner must be comparable.
+// Withdraw removes a client's CONNECT if it is not in an event yet, and reports whether it did. The token's Owner must be comparable.
 func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -90,7 +90,7 @@ func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 	return ok
 }
 
-// waits reports whether there is something for an event to carry. The caller holds mu.
+// waits reports whether a transaction can be put into an event now. The caller holds mu.
 func (p *Pool) waits() bool {
 	if p.next < p.flying.Len() {
 		return true
@@ -102,7 +102,7 @@ func (p *Pool) waits() bool {
 	return t != nil && t.large() != p.bulk.shut()
 }
 
-// Waiting reports whether there is something for an event to carry.
+// Waiting reports whether a transaction can be put into an event now.
 func (p *Pool) Waiting() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -114,7 +114,7 @@ func (p *Pool) News() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.waiting.Len() > 0 && !p.waits() {
-		return false // news stays set, and wake is called when more may be in flight
+		return false // p.news stays set; wake is called once the limits allow more transactions in flight
 	}
 	news := p.news
 	p.news = false
@@ -122,8 +122,8 @@ func (p *Pool) News() bool {
 }
 
 // Fill appends waiting transactions to payload, as long as it stays within limit bytes. An empty payload always gets at least one.
-// The transactions carry the incarnation (the number that identifies this start of the node) of the first call, even after a change of
-// members.
+// All transactions carry the incarnation (the number that identifies this start of the node) that was passed to the first call, even after
+// a change of members.
 func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	p.incarnation.CompareAndSwap(0, incarnation)
 	incarnation = p.incarnation.Load()
@@ -148,7 +148,7 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 		}
 		p.next++
 	}
-	payload = slices.Grow(payload, size-len(payload)) // grown once to the size needed, because the event keeps the whole array
+	payload = slices.Grow(payload, size-len(payload)) // allocate only the size needed, because the event keeps the whole array
 	var number []byte
 	for i := first; i < p.next; i++ {
 		header := replica.Header{Incarnation: incarnation, Number: p.first + uint64(i)}
@@ -195,7 +195,7 @@ func (p *Pool) Complete(results []replica.Result, self int) {
 	}
 }
 
-// complete does the work of Complete under the lock, and reports whether a limit on the bytes in flight now lets more into events.
+// complete does the work of Complete under the lock. It reports whether a limit on the bytes in flight, which was reached, has room again.
 func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 	now, waits := time.Since(p.start), p.latency.Batch()
 	defer waits.Flush()
@@ -239,7 +239,7 @@ func (p *Pool) Idle() { p.grow((*window).idle) }
 // pool.
 func (p *Pool) Starved() { p.grow(func(w *window) bool { return w.starved(int(p.room.size)) }) }
 
-// grow calls the given function under the lock, and wakes the loop if that has opened the window.
+// grow calls the given function under the lock. If it returns true, more transactions may go into events, so grow calls wake.
 func (p *Pool) grow(by func(*window) bool) {
 	p.mu.Lock()
 	opened := by(&p.window)
@@ -249,7 +249,7 @@ func (p *Pool) grow(by func(*window) bool) {
 	}
 }
 
-// Oldest returns the number of the oldest transaction, which changes whenever one is applied; false if there is none.
+// Oldest returns the sequence number of the oldest transaction, which changes whenever one is applied. ok is false if the pool is empty.
 func (p *Pool) Oldest() (number uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -285,8 +285,8 @@ func (p *Pool) Packed(id event.ID) {
 	p.filled = nil
 }
 
-// Salt makes Fill add random bytes to each transaction from now on. The state machine must be at a level that supports receipts, the
-// proofs that a message was ordered.
+// Salt makes Fill add random bytes (a salt) to each transaction from now on. The state machine must be at a level that supports receipts,
+// the proofs that a message was ordered.
 func (p *Pool) Salt() {
 	var seed [32]byte
 	_, _ = crand.Read(seed[:]) // never fails

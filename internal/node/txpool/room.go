@@ -15,7 +15,7 @@ const largeCost = 64 << 10
 // Concurrency: safe for use by many goroutines.
 type room struct {
 	size  int64 // capacity of room.all, in bytes
-	most  int64 // capacity of room.large, in bytes; a transaction larger than that takes all of it
+	most  int64 // capacity of room.large, in bytes; a larger transaction reserves exactly this much of it
 	all   *fair.Semaphore
 	large *fair.Semaphore // large transactions acquire this one first
 }

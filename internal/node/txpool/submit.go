@@ -13,7 +13,7 @@ import (
 
 // Errors of Submit and TrySubmit.
 var (
-	// ErrFull: there is no room.
+	// ErrFull: the pool is full.
 	ErrFull = errors.New("limit on unordered commands reached")
 	// ErrStopped: the node has stopped.
 	ErrStopped = errors.New("node stopped")
@@ -45,8 +45,8 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	return nil
 }
 
-// submitLarge adds a publish of at most size bytes. It takes room before it encodes, so that a publish that waits for room is not
-// held in memory twice.
+// submitLarge adds a publish of at most size bytes. It reserves the bytes in the pool before it encodes the publish, so that a publish that
+// waits for room is not held in memory twice.
 func (p *Pool) submitLarge(from fair.Key, cmd replica.Command, token replica.Token, size int, acquire func(cost int64) error) error {
 	since := time.Since(p.start)
 	cost := size + transactionOverhead
@@ -80,9 +80,9 @@ func publishSize(cmd replica.Command) int {
 	return publishHead + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
 }
 
-// Submit submits a client's command; the node's own commands have a zero Key. It waits until there is room or ctx is done, but not
-// until the command is ordered: the command comes back to the applier's Consumer as a replica.Result that has Own set and carries the
-// token. Clients are served fairly. Commands that one goroutine submits for a client take effect in that order.
+// Submit submits a command for the client that the argument from identifies; the node's own commands use a zero Key. It waits until there
+// is room or ctx is done, but not until the command is ordered. The applier's Consumer later gets a replica.Result that has Own set and
+// carries the token. Clients are served fairly. Commands that one goroutine submits for a client take effect in that order.
 func (p *Pool) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
 	return p.submit(from, cmd, token, func(cost int64) error { return p.room.take(ctx, from, cost) })
 }
@@ -100,7 +100,7 @@ func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token
 // Stop makes later submissions fail.
 func (p *Pool) Stop() { p.stopped.Store(true) }
 
-// add puts a transaction behind the client's others, and wakes the node's loop, whose driver takes it with Fill.
+// add queues a transaction after the client's earlier ones, and wakes the node's consensus loop, which takes it with Fill.
 func (p *Pool) add(from fair.Key, t *transaction) {
 	if f, ok := t.token.Owner.(Follower); ok {
 		f.Pooled()
@@ -127,9 +127,9 @@ const maxBlock = 8 << 10
 
 // buffer is a submitter's memory for encoding commands outside the lock.
 //
-// Consecutive commands of a client lie side by side in one block, which the loop reads far faster than separate allocations.
-// Different clients never share a block: one command that waits long would keep the others' memory alive. Blocks double in size, so
-// a client's blocks take at most three times what it has submitted in a row.
+// Consecutive commands of a client are stored next to each other in one block, which Fill reads far faster than separate allocations.
+// Different clients never share a block: one command that waits long would keep the others' memory alive. Blocks double in size, so a
+// client's blocks take at most three times the bytes that it has submitted in a row.
 type buffer struct {
 	scratch []byte
 	owner   fair.Key // the client whose commands are in the current block

@@ -6,22 +6,22 @@ import "time"
 const (
 	leastWindow  = 16 << 10  // room for about 50 small messages
 	firstWindow  = 128 << 10 // the initial size
-	plentyWindow = 256 << 10 // beyond this, an event's fixed cost is negligible beside its payload
+	plentyWindow = 256 << 10 // above this size, an event's fixed cost is negligible compared with its payload
 )
 
-// window bounds the bytes of small transactions in flight. To keep latency low, it allows just enough to keep the applier busy. It
-// grows when the applier was idle although more was waiting, and otherwise shrinks slowly, like the dynamic queue limits of Linux's
-// network devices (lib/dynamic_queue_limits.c). It grows beyond plentyWindow only while the transactions in flight are with the
-// peers or wait for a slow disk. If they wait for this node to make events, a larger window would only make longer events, which
-// would delay later transactions.
+// window bounds the bytes of small transactions in flight. To keep latency low, it allows just enough to keep the applier busy. It grows
+// when the applier was idle although more was waiting, and otherwise shrinks slowly, like the dynamic queue limits of Linux's network
+// devices (lib/dynamic_queue_limits.c). It grows beyond plentyWindow only while the transactions in flight are waiting for peers or for a
+// slow disk. If this node's own making of events is the bottleneck, a larger window would only make longer events, which would delay later
+// transactions.
 type window struct {
 	size  int  // the limit, in bytes with overhead
 	used  int  // bytes in flight
-	shut  bool // the window was full, and is not half empty yet
+	shut  bool // no more may be added: the window was full, and is not half empty yet
 	tight bool // the window has been full since it last grew, so it may grow again
 }
 
-// take counts a transaction that begins its flight.
+// take counts a transaction that is put into an event.
 func (w *window) take(cost int) {
 	w.used += cost
 	if w.used < w.size {
@@ -31,7 +31,7 @@ func (w *window) take(cost int) {
 	w.size = max(leastWindow, w.size-w.size/128)
 }
 
-// give counts a transaction whose flight has ended.
+// give stops counting a transaction, because it has been applied.
 func (w *window) give(cost int) { w.used -= cost }
 
 // opens reopens a shut window once it is half empty, and reports whether it did.
@@ -60,29 +60,29 @@ func (w *window) grow(most int) bool {
 }
 
 const (
-	// The smallest bulkWindow is what floorRate, in bytes per second, transfers in the shortest flight (the time from entering an event
-	// to being applied), within these bounds. A busy computer delays flights of any size, so a smaller window would only cost
-	// throughput.
+	// A flight is the time from entering an event to being applied. The minimum size of a bulkWindow is floorRate, in bytes per second, times
+	// the shortest flight, but between leastFloor and mostFloor. A busy computer delays transactions of any size, so a smaller window would
+	// only cost throughput.
 	floorRate             = 1 << 30
 	leastFloor, mostFloor = 256 << 10, 2 << 20
 	// mostDelay bounds the delay that large transactions may add to a flight, on top of half the shortest flight.
 	mostDelay = 40 * time.Millisecond
-	// delayFactor bounds that delay as a multiple of the shortest flight. It matters for a single node, whose flights are very
+	// delayFactor also bounds that added delay, as a multiple of the shortest flight. It matters for a single node, whose flights are very
 	// short.
 	delayFactor = 20
-	// probeEvery is the age at which the shortest flight is measured again before the window shrinks.
+	// probeEvery is how old the measurement of the shortest flight may be. An older one is repeated before the window is shrunk.
 	probeEvery = 10 * time.Second
-	// The initial window is what firstRate, in bytes per second, transfers in the shortest flight, up to firstBulk. So distant
-	// members need not wait for the window to grow.
+	// The initial window is firstRate, in bytes per second, times the shortest flight, but at most firstBulk. So a cluster with long network
+	// delays need not wait for the window to grow.
 	firstRate = 32 << 20
 	firstBulk = 8 << 20
 )
 
 // bulkWindow bounds the bytes of large transactions in flight. A flight is the time from entering an event to being applied.
 //
-// Nothing overtakes a transaction that is in an event, so the window adapts to the delay that large ones cause, as in LEDBAT (RFC
-// 6817): it grows while flights are not much longer than the shortest one, and shrinks otherwise. The network may have become
-// slower, so the window sometimes drains and measures one transaction alone (a probe), as in BBR.
+// A transaction that is in an event cannot be overtaken, so the window adapts to the delay that large transactions cause, as in LEDBAT (RFC
+// 6817): it grows while flights are not much longer than the shortest one, and shrinks otherwise. The network itself may have become
+// slower, so the window sometimes drains and measures the flight of one transaction alone (a probe), as in BBR.
 type bulkWindow struct {
 	size     int           // the limit in bytes; 0 before the first use
 	used     int           // bytes in flight
@@ -99,7 +99,7 @@ func (w *bulkWindow) floor() int {
 	return int(min(max(w.shortest.Seconds()*floorRate, leastFloor), mostFloor))
 }
 
-// take counts bytes that begin their flight.
+// take counts bytes that are put into an event.
 func (w *bulkWindow) take(bytes int, now time.Duration) {
 	if w.size == 0 {
 		w.size, w.probed = max(w.floor(), int(min(w.shortest.Seconds()*firstRate, firstBulk))), now
@@ -109,14 +109,14 @@ func (w *bulkWindow) take(bytes int, now time.Duration) {
 	}
 }
 
-// observe records the flight of a transaction of any size.
+// observe records how long the flight of a transaction took, whether it was small or large.
 func (w *bulkWindow) observe(flight time.Duration) {
 	if w.shortest == 0 || flight < w.shortest {
 		w.shortest = flight
 	}
 }
 
-// give records that that many bytes, in flight since the given start time, were applied, and adapts the size. Within one flight the
+// give records that the given bytes, in flight since the time start, were applied, and adapts the size. In the duration of one flight the
 // window grows by at most half, or shrinks by at most a quarter.
 func (w *bulkWindow) give(bytes int, start, now time.Duration) {
 	w.used -= bytes
