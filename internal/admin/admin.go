@@ -1,4 +1,4 @@
-// Package admin serves the HTTP API for operators (docs/api.md). The web pages use the same API.
+// Package admin serves the HTTP API for operators (docs/reference/api.md). The web pages use the same API.
 //
 // Every request first passes guard.go, which identifies the caller and refuses requests made by other web sites. The request's route
 // (route.go) names the role that the caller needs. Then request.go reads the parameters, and caller.go logs each change with its caller.

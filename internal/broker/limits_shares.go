@@ -19,7 +19,7 @@ type Pool = quota.Pool
 // UserLimits bound all connections of one user on this node.
 type UserLimits = quota.Limits
 
-// A pool is a limited resource of a node. Each user may hold only a part of it, its share (docs/limits.md, "Shares of one node").
+// A pool is a limited resource of a node. Each user may hold only a part of it, its share (docs/reference/limits.md, "Shares of one node").
 const (
 	PoolConnections       = quota.PoolConnections
 	PoolSubscriptionBytes = quota.PoolSubscriptionBytes

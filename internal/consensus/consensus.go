@@ -1,5 +1,5 @@
 // Package consensus implements the hashgraph algorithm: it computes a total order of events that is the same on every
-// correct member of a cluster. docs/consensus.md describes the algorithm.
+// correct member of a cluster. docs/internals/consensus.md describes the algorithm.
 //
 // An [Engine] is a deterministic state machine: it does no I/O, starts no goroutines, reads no clock, uses no
 // randomness, and its results do not depend on map order. The caller inserts events whose size, format and signature
@@ -26,11 +26,11 @@ const (
 // leastCoinPeriod is the minimum of Config.CoinPeriod.
 const leastCoinPeriod = 3
 
-// NegInf is the round −∞, given to events that take no part in elections (docs/consensus.md, section Rounds).
+// NegInf is the round −∞, given to events that take no part in elections (docs/internals/consensus.md, section Rounds).
 const NegInf int64 = math.MinInt64
 
 // ErrJudges is returned by [Engine.Err] if a round has fewer judges than a supermajority. The engine then stops
-// ordering. This should not happen with at most f faulty members; docs/consensus.md, section Fame, has the details.
+// ordering. This should not happen with at most f faulty members; docs/internals/consensus.md, section Fame, has the details.
 var ErrJudges = errors.New("a round has fewer judges than a supermajority")
 
 // Config configures an engine. It must be the same on all members. Members is required; other fields that are zero have
@@ -42,7 +42,7 @@ type Config struct {
 	// voting following the majority.
 	CoinPeriod int
 	// TallyOnly disables the shortcut that ends an election when all members agree in its first round of voting. The results are the same, but
-	// come later. Tests use it to compare the two. All members must use the same setting: docs/decisions/0004.
+	// come later. Tests use it to compare the two. All members must use the same setting: docs/internals/decisions/0004.
 	TallyOnly bool
 	// Alone makes a cluster of one member decide a round with the round's first event, since no other member could vote against that event.
 	// The results are the same, but come one event sooner.
@@ -74,7 +74,7 @@ type Ordered struct {
 	Time  int64 // time of the first transaction, ns since 1970; transaction i has Time + i·1000
 }
 
-// Preview describes an event that has not been created yet. docs/consensus.md, section Seeing, defines "see" and "strongly see".
+// Preview describes an event that has not been created yet. docs/internals/consensus.md, section Seeing, defines "see" and "strongly see".
 type Preview struct {
 	Round    int64 // the event's round, or NegInf if it would have none
 	Advances bool  // its round is above that of its self-parent, or it has no self-parent

@@ -6,7 +6,7 @@ import (
 )
 
 // election decides which witnesses (each member's first event in a round) of the pending round, the first undecided one, are famous: seen
-// early by most members. Witnesses of later rounds vote. docs/consensus.md defines the terms in sections Seeing and Fame.
+// early by most members. Witnesses of later rounds vote. docs/internals/consensus.md defines the terms in sections Seeing and Fame.
 type election struct {
 	round      int64
 	candidates []candidate

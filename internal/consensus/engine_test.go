@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// TestTextbook is the example of docs/consensus.md: four members in step.
+// TestTextbook is the example of docs/internals/consensus.md: four members in step.
 func TestTextbook(t *testing.T) {
 	g := newGraph(t, consensus.Config{Members: 4})
 	g.layer("abcd", 1)

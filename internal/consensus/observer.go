@@ -3,7 +3,7 @@ package consensus
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Observer receives an engine's intermediate results, so that tests can check invariants that hold for every graph with at most f faulty
-// members. Its methods must not call the engine. docs/consensus.md defines the terms in sections Seeing and Fame.
+// members. Its methods must not call the engine. docs/internals/consensus.md defines the terms in sections Seeing and Fame.
 type Observer interface {
 	// StronglySeen is called when an event strongly sees a witness of the given round and none of its parents does.
 	// Pending is the round being decided.

@@ -2,7 +2,7 @@ package consensus
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// computeVertex computes a vertex's round and rows (see slab.go) from its parents'. docs/consensus.md, Rounds and Seeing, has the terms.
+// computeVertex computes a vertex's round and rows (see slab.go) from its parents'. docs/internals/consensus.md, Rounds and Seeing, has the terms.
 func (e *Engine) computeVertex(h handle) {
 	e.mergeParents(h)
 	strong := 0

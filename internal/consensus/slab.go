@@ -10,7 +10,7 @@ import (
 type handle int32
 
 // vertex is an event that still affects consensus, with the results computed from the judges of the latest decided round. Further results
-// are in its rows in the slab. docs/consensus.md defines the terms in sections Rounds and Seeing.
+// are in its rows in the slab. docs/internals/consensus.md defines the terms in sections Rounds and Seeing.
 type vertex struct {
 	event   *event.Event
 	creator int

@@ -88,7 +88,7 @@ func TestHelloIsReadBack(t *testing.T) {
 	}
 }
 
-// The examples of docs/wire.md.
+// The examples of docs/internals/wire.md.
 func TestWireIsAsDocumented(t *testing.T) {
 	h := &hello{
 		version: 2, member: 2, book: [32]byte(bytes.Repeat([]byte{0xaa}, 32)),

@@ -8,7 +8,7 @@ import (
 	"github.com/quic-go/quic-go"
 )
 
-// The application error codes with which a connection is closed; docs/wire.md lists them for other
+// The application error codes with which a connection is closed; docs/internals/wire.md lists them for other
 // implementations.
 const (
 	codeStopping     quic.ApplicationErrorCode = 0 // the node is stopping

@@ -31,7 +31,7 @@ func (o *outgoing) encoded() []byte {
 	return o.frame
 }
 
-// Upper bounds of the encoded parts in bytes; see docs/wire.md.
+// Upper bounds of the encoded parts in bytes; see docs/internals/wire.md.
 const (
 	shortVarint = 3  // size of a member number or a count
 	longVarint  = 10 // size of any 64-bit number

@@ -38,7 +38,7 @@ const (
 	statusRefused  byte = 1 // the reason for the refusal follows
 )
 
-// Codes for resetting one direction of a request stream; docs/wire.md lists them.
+// Codes for resetting one direction of a request stream; docs/internals/wire.md lists them.
 const (
 	streamUnwanted quic.StreamErrorCode = 0 // the requester does not need the rest of the answer
 	streamBroken   quic.StreamErrorCode = 1 // the rest of an answer is not available

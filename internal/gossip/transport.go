@@ -3,7 +3,7 @@
 // Both ends of a connection prove their P-256 keys with TLS 1.3, and a connection belongs to the member whose key was proved,
 // whatever its address. Both then send a hello with the hash of their founding book (the cluster's first address book), and nodes of
 // different clusters refuse each other. Every node dials every other one, so a pair connects even if only one can be reached; a common
-// rule decides which of two connections is kept. docs/wire.md describes the protocol.
+// rule decides which of two connections is kept. docs/internals/wire.md describes the protocol.
 //
 // Peers can also request large data. Each request has its own stream, and its answer comes at a limited rate, so that messages have
 // priority.

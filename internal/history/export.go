@@ -15,7 +15,7 @@ import (
 // exportWait is the total time that an export waits for indexes that are being fetched from other members.
 const exportWait = 10 * time.Second
 
-// Export is the part of a history that goes into a backup (docs/disk.md).
+// Export is the part of a history that goes into a backup (docs/internals/disk.md).
 type Export struct {
 	store *Store
 	all   *Settings // the history's settings if the whole history is exported; nil if only the bridges' backlog is

@@ -46,7 +46,7 @@ func (l *liars) Request(ctx context.Context, peer int, request []byte) (io.ReadC
 	return io.NopCloser(bytes.NewReader(l.lie(peer, records, answer))), nil
 }
 
-// offered holds the parts of an offer, as docs/wire.md describes them.
+// offered holds the parts of an offer, as docs/internals/wire.md describes them.
 type offered struct {
 	meta, votes, base []byte
 	records           uint64

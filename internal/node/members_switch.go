@@ -28,7 +28,7 @@ var errSwitch = errors.New("the members change")
 // changeCheckEvery is how often a node checks a change of members that is under way.
 const changeCheckEvery = 250 * time.Millisecond
 
-// switcher moves a node from its list of members to the next one (docs/decisions/0009-members.md).
+// switcher moves a node from its list of members to the next one (docs/internals/decisions/0009-members.md).
 type switcher struct {
 	node       *Node
 	poll       atomic.Pointer[membership.Poll] // approvals of the next list, as of the applier's last batch

@@ -19,8 +19,8 @@ type checker struct {
 	events        map[event.ID]*eventInfo // events that correct nodes have inserted
 	chains        [][]event.ID            // events that correct nodes have sent, by creator and sequence number
 	made          int                     // number of events created by correct nodes
-	strong        map[witnessKey]event.ID // witnesses that events of correct nodes strongly see (docs/consensus.md, section Seeing)
-	fame          map[ballot]bool         // whether correct nodes have elected a witness as famous (docs/consensus.md, section Fame)
+	strong        map[witnessKey]event.ID // witnesses that events of correct nodes strongly see (docs/internals/consensus.md, section Seeing)
+	fame          map[ballot]bool         // whether correct nodes have elected a witness as famous (docs/internals/consensus.md, section Fame)
 	common        state                   // the state after applying all decided rounds
 	shadow        shadow
 	snapshotVotes map[uint64]*snapshotVotes // by round

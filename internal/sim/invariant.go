@@ -10,7 +10,7 @@ import (
 // Invariant is a condition that must hold in every run with at most f faulty members. A violation ends the run with a
 // Failure.
 type Invariant struct {
-	Number  int // number of the guarantee in docs/consensus-testing.md
+	Number  int // number of the guarantee in docs/internals/testing.md
 	Name    string
 	Promise string
 }
@@ -57,7 +57,7 @@ const (
 	NewListOrders     = "the new list orders"
 )
 
-// Invariants lists all invariants, in the terms of docs/consensus.md. Those with number 0 concern a single node; the rest rely on them.
+// Invariants lists all invariants, in the terms of docs/internals/consensus.md. Those with number 0 concern a single node; the rest rely on them.
 var Invariants = []Invariant{
 	{1, Agreement, "the events that each correct node orders, with times and judges, are a prefix of one common log"},
 	{1, RoundsInOrder, "rounds are decided one after the other"},

@@ -1,6 +1,6 @@
 // Package sim is a deterministic simulator for consensus. It runs a cluster of real drivers and engines on a simulated
 // network with simulated clocks, disks and faults, in one goroutine and in virtual time. The same seed always gives the
-// same run. After every step the simulator checks the invariants that docs/consensus.md promises, and stops at the
+// same run. After every step the simulator checks the invariants that docs/internals/consensus.md promises, and stops at the
 // first violation.
 //
 // A [Scenario] describes a run. It has an embedded struct for each class of faults. Each struct is defined next to the
@@ -14,7 +14,7 @@
 //   - invariants: invariant.go lists them, check*.go check them
 //   - failures: shrink.go simplifies a failing scenario
 //
-// docs/consensus-testing.md is the user's guide.
+// docs/internals/testing.md is the user's guide.
 //
 // # Concurrency
 //

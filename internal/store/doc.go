@@ -19,7 +19,7 @@
 //
 // Everything is appended to the log first. From time to time a Commit writes the changed records of the state to state.db. The same
 // transaction stores the number of the segment from which the log continues. So the disk always has the records of the last checkpoint, its
-// base, and the log from there on. docs/disk.md describes the formats, and the state of the files after a crash at any point.
+// base, and the log from there on. docs/internals/disk.md describes the formats, and the state of the files after a crash at any point.
 //
 // Checksums reveal damage, which is reported as a *CorruptError; damaged data is never returned.
 //

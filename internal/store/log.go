@@ -50,7 +50,7 @@ type segment struct {
 }
 
 // Log is an append-only log of opaque records in numbered files (segments). It also stores each checkpoint's base, the consensus snapshot
-// from which the log is replayed. docs/disk.md describes the files.
+// from which the log is replayed. docs/internals/disk.md describes the files.
 //
 // # Concurrency
 //

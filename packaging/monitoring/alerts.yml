@@ -1,4 +1,4 @@
-# Alert rules for Prometheus: one for each kind of problem in docs/problems.md. Give each cluster a job of its own.
+# Alert rules for Prometheus: one for each kind of problem in docs/reference/problems.md. Give each cluster a job of its own.
 # Nodes of earlier releases have no foxmq_problems. For them, FoxMQPoolNearlyFull and FoxMQQueuesNearlyFull assume the default limits.
 groups:
   - name: foxmq-cluster

@@ -3,7 +3,7 @@
 //
 // A script (see stage_test.go) plays three times: on one node, on a cluster with all clients on one node, and on a
 // cluster with every connection on another node than the one before. Each names the clauses that it holds the server
-// to, from which docs/conformance.md is written (register_test.go). What is malformed is generated
+// to, from which docs/reference/conformance.md is written (register_test.go). What is malformed is generated
 // (malformed_test.go).
 package conformance
 

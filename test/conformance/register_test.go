@@ -12,9 +12,9 @@ import (
 	"github.com/foxmq/foxmq/test/golden"
 )
 
-const registerFile = "../../docs/conformance.md"
+const registerFile = "../../docs/reference/conformance.md"
 
-// TestRegister checks that each normative statement of both specifications has a row in docs/conformance.md, and that
+// TestRegister checks that each normative statement of both specifications has a row in docs/reference/conformance.md, and that
 // each row tells what is so: the tests that it names exist, and the file is what they and testdata make of it.
 func TestRegister(t *testing.T) {
 	t.Parallel()
@@ -180,7 +180,7 @@ func (r *register) exists(test string) {
 	r.t.Errorf("there is no test %s", test)
 }
 
-// page writes docs/conformance.md.
+// page writes docs/reference/conformance.md.
 func (r *register) page() string {
 	var b strings.Builder
 	b.WriteString(strings.ReplaceAll(preface, "'", "`"))

@@ -96,9 +96,9 @@ func TestExamplesHaveEveryKeyAndNoSecret(t *testing.T) {
 	}
 }
 
-// TestLimitsPage: docs/limits.md gives each setting the default that it has.
+// TestLimitsPage: docs/reference/limits.md gives each setting the default that it has.
 func TestLimitsPage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/limits.md")
+	page, err := os.ReadFile("../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}

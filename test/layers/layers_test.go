@@ -1,4 +1,4 @@
-// Package layers tests which packages of the project may import which. docs/architecture.md describes them.
+// Package layers tests which packages of the project may import which. docs/internals/architecture.md describes them.
 package layers
 
 import (
@@ -80,7 +80,7 @@ func TestFoldersImportOnlyThoseBeforeThem(t *testing.T) {
 	for name, imported := range imports(t) {
 		own := folder(name)
 		if own != "" && !slices.Contains(folders, own) {
-			t.Errorf("%s is in no folder of the list: move it, or add its folder here and to docs/architecture.md", name)
+			t.Errorf("%s is in no folder of the list: move it, or add its folder here and to docs/internals/architecture.md", name)
 		}
 		for _, other := range imported {
 			later := other == "" || slices.Index(folders, folder(other)) > slices.Index(folders, own)
@@ -94,7 +94,7 @@ func TestFoldersImportOnlyThoseBeforeThem(t *testing.T) {
 }
 
 func TestTheArchitecturePageListsTheFoldersInOrder(t *testing.T) {
-	page, err := os.ReadFile("../../docs/architecture.md")
+	page, err := os.ReadFile("../../docs/internals/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -128,7 +128,7 @@ const (
 
 // Problem is something that is wrong now, or was recently. Package status has the list of all kinds.
 type Problem struct {
-	Kind     string    `json:"kind" jsonschema:"one of the kinds in docs/problems.md; their names never change"`
+	Kind     string    `json:"kind" jsonschema:"one of the kinds in docs/reference/problems.md; their names never change"`
 	Severity Severity  `json:"severity" jsonschema:"critical, warning or info"`
 	Subject  string    `json:"subject,omitzero" jsonschema:"the affected queue, bridge, client, member or limit; absent if the node itself is affected"`
 	Text     string    `json:"text" jsonschema:"what is wrong, and why"`

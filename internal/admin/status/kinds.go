@@ -25,7 +25,7 @@ type kind struct {
 }
 
 // kinds lists all kinds of problems. The overview page, foxmq status and the log all use it, and tests compare the alert rules and
-// docs/problems.md with it. Problems of equal severity are shown in this order, which puts causes before their effects.
+// docs/reference/problems.md with it. Problems of equal severity are shown in this order, which puts causes before their effects.
 var kinds = slices.Concat(diskKinds, nodeKinds, memberKinds, queueKinds, bridgeKinds, lossKinds(), clientKinds)
 
 // kindIndex returns the index of a kind in kinds, or -1 if only a later release knows it.

@@ -56,7 +56,7 @@ var queueKinds = []kind{{
 	},
 }, {
 	name: "cluster_limit_reached", alert: "FoxMQLimitReached", severity: inspect.Warning, cluster: true,
-	title: "a limit of the cluster is reached", remedy: "see docs/limits.md",
+	title: "a limit of the cluster is reached", remedy: "see docs/reference/limits.md",
 	find: func(l *check) {
 		m := &l.Node.Machine
 		l.reportGrowth("retained messages", m.RetainedRefused, 0, "messages were not retained at a limit")
@@ -146,7 +146,7 @@ var clientKinds = []kind{{
 	},
 }, {
 	name: "node_limit_reached", alert: "FoxMQLimitReached", severity: inspect.Warning,
-	title: "a limit of the node is reached", remedy: "see docs/limits.md",
+	title: "a limit of the node is reached", remedy: "see docs/reference/limits.md",
 	find: func(l *check) {
 		l.reportGrowth("connections", l.Broker.RefusedConnections, 0, "connections were refused at --"+limitConnections)
 		l.reportGrowth("publishes", l.Broker.RefusedPublishes, 0, "publishes were refused with 0x97 because a limit was reached")

@@ -171,10 +171,10 @@ func TestEveryKindIsFoundAndLogged(t *testing.T) {
 	}
 }
 
-// TestTheManualListsEveryKind compares the table at the end of docs/problems.md with the list of kinds.
+// TestTheManualListsEveryKind compares the table at the end of docs/reference/problems.md with the list of kinds.
 func TestTheManualListsEveryKind(t *testing.T) {
 	const head = "| kind | severity | what is wrong | what to do | alert |\n|---|---|---|---|---|\n"
-	text, _, _ := strings.Cut(projectFile(t, "docs/problems.md"), head)
+	text, _, _ := strings.Cut(projectFile(t, "docs/reference/problems.md"), head)
 	text += head
 	for i, k := range kinds {
 		if kindIndex(k.name) != i {
@@ -186,7 +186,7 @@ func TestTheManualListsEveryKind(t *testing.T) {
 		}
 		text += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", k.name, k.severity, k.title, remedy, k.alert)
 	}
-	golden.Compare(t, "../../../docs/problems.md", text)
+	golden.Compare(t, "../../../docs/reference/problems.md", text)
 }
 
 func TestWhatHappenedIsAProblemForTenMinutes(t *testing.T) {

@@ -9,7 +9,7 @@
 // A [Recovery] tracks the reports of all members. It decides whether this member may create events, and when it may seal.
 //
 // The package is pure: times are passed as arguments. Its callers are internal/node/recovery and internal/node.
-// docs/decisions/0008-epochs.md explains the design and why it is safe.
+// docs/internals/decisions/0008-epochs.md explains the design and why it is safe.
 package epoch
 
 import (

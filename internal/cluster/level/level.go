@@ -9,7 +9,7 @@
 // binding until it expires. Before signing one, a member must keep older programs from starting on its data directory.
 //
 // The package is pure: times are passed as arguments. Its caller is internal/node, the transaction is replica.Rise, and
-// docs/decisions/0007-machine-levels.md gives the reasons.
+// docs/internals/decisions/0007-machine-levels.md gives the reasons.
 package level
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// The machine levels. docs/disk.md lists what each one adds. No release has used the levels 2 to 5.
+// The machine levels. docs/internals/disk.md lists what each one adds. No release has used the levels 2 to 5.
 const (
 	First  = 1 // the level of release 2afcfe3
 	Queues = 6 // the level of release 0058777: queues, direct messages, history, receipts, bridges, users of the cluster

@@ -5,7 +5,7 @@
 // members of the new list begin a new hashgraph on the same state (package epoch).
 //
 // The package is pure: times are passed as arguments. Its callers are internal/replica, internal/node and internal/sim.
-// docs/decisions/0009-members.md explains why this is safe.
+// docs/internals/decisions/0009-members.md explains why this is safe.
 package membership
 
 import (

@@ -62,7 +62,7 @@ func (d *Driver) mayCreate() bool {
 	return d.boot.active && !d.held && len(d.ready.Stale) == 0 && d.engine.Err() == nil && !d.mustCatchUp() && d.double.Seq == 0
 }
 
-// plan plans the next own event and reports whether one of the reasons (a) to (d) in docs/consensus.md, "When to make an event", applies.
+// plan plans the next own event and reports whether one of the reasons (a) to (d) in docs/internals/consensus.md, "When to make an event", applies.
 func (d *Driver) plan() (plan, bool) {
 	c := &d.creator
 	if p, reason, enabled := d.planRoundRobin(); enabled {
@@ -93,7 +93,7 @@ func (d *Driver) plan() (plan, bool) {
 	return p, p.preview.Advances || news && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // reasons (a), (b)
 }
 
-// capped reports whether events that are not urgent (reasons (c) and (d) in docs/consensus.md) must wait because too many own events
+// capped reports whether events that are not urgent (reasons (c) and (d) in docs/internals/consensus.md) must wait because too many own events
 // are not echoed yet. A peer echoes an event by creating a descendant of it. There are two exceptions:
 //
 //   - If all transactions are ordered, no peer has a reason to create events, so new transactions must not wait for an echo.

@@ -95,7 +95,7 @@ type Source interface {
 // those of all earlier runs, even if they had higher sequence numbers in an earlier epoch.
 func Incarnation(epoch, seq uint64) uint64 { return epoch<<40 + seq }
 
-// Policy controls when own events are created; see docs/consensus.md. Fields that are zero have their defaults.
+// Policy controls when own events are created; see docs/internals/consensus.md. Fields that are zero have their defaults.
 type Policy struct {
 	// MinInterval and MaxInterval bound, in ns, the interval before an own event that is not urgent. An event is urgent if it opens a round,
 	// or is the first own event to see a supermajority of the round's witnesses (each member's first event in the round). Within these bounds

@@ -126,7 +126,7 @@ func (d *Driver) activeMembers() int {
 	return n
 }
 
-// spacing returns the minimum interval, in ns, before an event that is not urgent (reason (c) or (d) in docs/consensus.md). A
+// spacing returns the minimum interval, in ns, before an event that is not urgent (reason (c) or (d) in docs/internals/consensus.md). A
 // single-node cluster waits only if that lets it sign once for several transactions.
 func (d *Driver) spacing() int64 {
 	c := &d.creator

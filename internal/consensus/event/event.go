@@ -79,7 +79,7 @@ func (e *Event) OtherParents() []Parent {
 // Transactions returns the number of transactions in the payload.
 func (e *Event) Transactions() int { return e.txs }
 
-// Members is the number of members of a cluster: n in docs/consensus.md.
+// Members is the number of members of a cluster: n in docs/internals/consensus.md.
 type Members int
 
 // Faulty returns how many members may be Byzantine: f, which is less than a third.

@@ -16,7 +16,7 @@ import (
 //
 // The name of an event is its member's letter and its sequence number. Events on the second branch of a fork have a prime (d2'). A dot
 // means that there is no event. The time of an event is its row number in ms. Events in the same row cannot be each other's parents. The
-// name may be followed by these suffixes, in this order (docs/consensus.md, section The graph, defines the terms):
+// name may be followed by these suffixes, in this order (docs/internals/consensus.md, section The graph, defines the terms):
 //
 //	-d2     the self-parent; by default the member's latest event. So d3'-d2 starts a branch.
 //	@2      the birth round; by default the first undecided round.

@@ -3,7 +3,7 @@ package reference
 import "fmt"
 
 // Check makes the oracle verify, from now on, the invariants that hold for every graph with at most f faulty members. Violation returns the
-// result. docs/consensus.md defines the terms of this file in sections Rounds, Seeing and Fame.
+// result. docs/internals/consensus.md defines the terms of this file in sections Rounds, Seeing and Fame.
 func (o *Oracle) Check() { o.check = true }
 
 // Violation returns the first violation of an invariant since Check, or nil.

@@ -2,7 +2,7 @@ package reference
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// Explanation describes step by step how a round was decided. docs/consensus.md defines the terms in sections Seeing, Fame and Order.
+// Explanation describes step by step how a round was decided. docs/internals/consensus.md defines the terms in sections Seeing, Fame and Order.
 type Explanation struct {
 	Round      uint64
 	Candidates []Candidate // in the order of arrival, like Voters

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Fame is the result of the election for a witness of the pending round. docs/consensus.md, section Fame, defines this file's terms.
+// Fame is the result of the election for a witness of the pending round. docs/internals/consensus.md, section Fame, defines this file's terms.
 type Fame int
 
 // Results of an election.

@@ -1,5 +1,5 @@
 // Package reference is a reference implementation of the consensus algorithm. It follows the definitions in
-// docs/consensus.md literally, so that it can be checked against that page line by line.
+// docs/internals/consensus.md literally, so that it can be checked against that page line by line.
 //
 // After each insertion and each decided round, it recomputes every definition over the whole graph. That is slow, but
 // leaves no state that could be outdated. Production code uses package consensus; tests compare its results with this

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// facts are the results computed for an event, given the latest judges. docs/consensus.md, sections Rounds and Seeing, defines the terms.
+// facts are the results computed for an event, given the latest judges. docs/internals/consensus.md, sections Rounds and Seeing, defines the terms.
 type facts struct {
 	round        int64     // consensus.NegInf if the event takes no part in elections
 	parentRound  int64     // the highest round of its parents
@@ -34,11 +34,11 @@ func (o *Oracle) computeFacts(x *vertex) {
 	x.lastSee = o.lastSeen(x)
 	x.stronglySees = o.stronglySeen(x)
 	if count(x.stronglySees, func(w *vertex) bool { return w != nil }) >= o.quorum {
-		x.round++ // case 6 in docs/consensus.md
+		x.round++ // case 6 in docs/internals/consensus.md
 	}
 }
 
-// round applies cases 1 to 5 of the definition of rounds in docs/consensus.md, in that order. Otherwise it returns the parent
+// round applies cases 1 to 5 of the definition of rounds in docs/internals/consensus.md, in that order. Otherwise it returns the parent
 // round, which the caller may raise by one (case 6).
 func (o *Oracle) round(x *vertex) int64 {
 	switch {

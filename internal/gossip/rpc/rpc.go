@@ -1,5 +1,5 @@
 // Package rpc lets a node ask the members of its cluster for their local data, such as the addresses of their clients. Questions and
-// answers are JSON, and travel as gossip requests (docs/wire.md). They never touch the ordered stream.
+// answers are JSON, and travel as gossip requests (docs/internals/wire.md). They never touch the ordered stream.
 //
 // An answer comes from a single member and may be false, so the caller must check what it relies on.
 //

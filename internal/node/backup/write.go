@@ -1,5 +1,5 @@
 // Package backup writes and reads backups of a cluster. A backup has a certified checkpoint, everything that is needed to verify it, and
-// the message history up to that checkpoint; docs/disk.md describes the format.
+// the message history up to that checkpoint; docs/internals/disk.md describes the format.
 package backup
 
 import (

@@ -58,7 +58,7 @@ func (c *Coordinator) ask(ctx context.Context, peer int, own *event.RecoveryRepo
 	}
 }
 
-// encode encodes the node's epoch and its report. Requests and answers have this same form (docs/wire.md).
+// encode encodes the node's epoch and its report. Requests and answers have this same form (docs/internals/wire.md).
 func (c *Coordinator) encode(s *event.RecoveryReport) []byte {
 	return s.Append(binary.AppendUvarint(nil, c.cfg.Epoch))
 }

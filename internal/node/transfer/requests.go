@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// This file defines the requests that nodes send each other. docs/wire.md describes them and their answers.
+// This file defines the requests that nodes send each other. docs/internals/wire.md describes them and their answers.
 
 // The first byte of a request.
 const (

@@ -50,7 +50,7 @@ func sealed(e *event.Event) *event.Event {
 	return e
 }
 
-// TestTextbook draws the example of docs/consensus.md. The picture there is this one.
+// TestTextbook draws the example of docs/internals/consensus.md. The picture there is this one.
 func TestTextbook(t *testing.T) {
 	const path = "../../../docs/pictures/textbook.svg"
 	svg := SVG(lockstep(4, 8), consensus.Config{Members: 4}, 1, math.MaxInt64)

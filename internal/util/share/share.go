@@ -1,5 +1,5 @@
 // Package share has the rule by which users share a limited resource, called a pool: the more of it a user holds, the more that user must
-// leave free for others (docs/decisions/0012-shares.md).
+// leave free for others (docs/internals/decisions/0012-shares.md).
 //
 // The rule needs no list of users, only the pool's total and what the requesting user holds. It uses integers alone, so all nodes
 // decide alike. The caller tracks what each user holds.
