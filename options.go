@@ -224,8 +224,8 @@ type Options struct {
 	MaxQueuedMessages int `flag:"max-queued-messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for delivery to one client"`
 	MaxQueuedBytes    int `flag:"max-queued-bytes" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one client; when the queue is full, QoS 0 is dropped and QoS 1 or 2 closes the connection"`
 
-	// How many bytes may be queued for all clients together; a message for several clients counts once. Near this limit, a message is queued
-	// only if the user has little queued and the client's queue is within its fair share of the limit, or within 64 KiB.
+	// How many bytes may be queued for all clients together; a message for several clients counts once. Near this limit, a message is
+	// queued only if the client's user has little queued, or if the client's queue is within its fair share or within 64 KiB.
 	MaxQueuedBytesTotal int `flag:"max-queued-bytes-total" is:"bytes" default:"1GiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for all clients together; near this limit, only queues within their fair share accept messages"`
 
 	// How many bytes of this node's clients' messages may wait to be ordered. Each message counts as 256 bytes more than its size. At the

@@ -58,7 +58,7 @@ func Start(t testing.TB, n int, change ...func(*foxmq.Options)) *Cluster {
 	return c
 }
 
-// run starts a node, which ends with the test.
+// run starts node i, and registers its stop as a cleanup of the test.
 func (c *Cluster) run(i int) {
 	c.t.Helper()
 	server, err := foxmq.New(c.nodes[i].options)
@@ -96,16 +96,16 @@ func (c *Cluster) await(i int) {
 	}
 }
 
-// Server returns a node.
+// Server returns the server of node i.
 func (c *Cluster) Server(i int) *foxmq.Server { return c.nodes[i].server }
 
-// Client returns the test's own client of a node. It works until that node is stopped.
+// Client returns an in-process client of node i. It works until that node is stopped.
 func (c *Cluster) Client(i int) *foxmq.Client { return c.nodes[i].client }
 
-// Addr returns where a node listens for MQTT clients: host:port. It stays the same when the node is restarted.
+// Addr returns the host:port on which node i listens for MQTT clients. It stays the same when the node is restarted.
 func (c *Cluster) Addr(i int) string { return c.nodes[i].server.Addr("mqtt").String() }
 
-// Stop stops a node.
+// Stop stops node i.
 func (c *Cluster) Stop(i int) {
 	c.t.Helper()
 	c.nodes[i].options.MQTTAddr = c.Addr(i)

@@ -23,15 +23,15 @@ func newNewKey() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "new-key",
-		Short: "Make a private key on the machine that is to use it, and print the public key",
-		Long: `Make a private key on the machine that is to use it, and print the public key.
+		Short: "Create a node's private key on the node's own machine, and print the public key",
+		Long: `Create a node's private key on the node's own machine, and print the public key.
 
-Give the public key to --public-key of foxmq address-book from-list, foxmq members add or foxmq members replace, and copy the
-address book that is written there into this directory. The private key never leaves the machine:
+Pass the public key to --public-key of foxmq address-book from-list, foxmq members add or foxmq members replace. Then copy the
+address book that this writes into the key's directory. The private key never leaves the machine, here named b:
 
   ssh b foxmq address-book new-key >b.pub
 
-No file is replaced. Of several keys in its directory, a node uses the one that is in its address book.`,
+Existing files are never replaced. If a node finds several keys in its directory, it uses the one that is in its address book.`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			key, err := addressbook.NewKey()
@@ -55,7 +55,7 @@ func newFromRange() *cobra.Command {
 	var out bookOutput
 	cmd := &cobra.Command{
 		Use:   "from-range IP START END",
-		Short: "Nodes on one IP address, with the UDP ports from START to END",
+		Short: "Write an address book for nodes on one IP address, with the UDP ports from START to END",
 		Args:  arguments(3, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ip, err := netip.ParseAddr(args[0])
@@ -85,7 +85,7 @@ func newFromList() *cobra.Command {
 	var out bookOutput
 	cmd := &cobra.Command{
 		Use:   "from-list ADDR...",
-		Short: "Nodes on the given addresses, each host:port (UDP)",
+		Short: "Write an address book for nodes at the given UDP addresses, each host:port",
 		Args:  arguments(1, event.MaxMembers),
 		RunE:  func(cmd *cobra.Command, args []string) error { return out.write(cmd, args) },
 	}
@@ -101,17 +101,17 @@ func parsePort(s string) (uint16, error) {
 	return uint16(port), nil
 }
 
-// bookOutput holds the flags that say where and how an address book is written.
+// bookOutput holds the flags that control where and how an address book is written.
 type bookOutput struct {
 	dir        string
 	force      bool
-	publicKeys []string // paths; if empty, the keys are generated here
+	publicKeys []string // paths of public key files; if empty, the command generates the keys
 }
 
 func (o *bookOutput) bind(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&o.dir, "output-dir", "O", "foxmq.d", "`directory` for address-book.toml and key_N.pem")
 	cmd.Flags().BoolVarP(&o.force, "force", "f", false, "replace files that exist")
-	cmd.Flags().StringSliceVar(&o.publicKeys, "public-key", nil, "PEM `files` with the nodes' public keys, from new-key (default: make the keys here)")
+	cmd.Flags().StringSliceVar(&o.publicKeys, "public-key", nil, "PEM `files` with the nodes' public keys, from new-key (default: generate new keys)")
 }
 
 func (o *bookOutput) write(cmd *cobra.Command, addrs []string) error {

@@ -24,7 +24,7 @@ import (
 type adminClient struct {
 	adminAccess
 	addr    string
-	local   bool // addr comes from the configuration of the node on this machine
+	local   bool // addr was read from the configuration of the node on this machine, and not given as a flag
 	timeout time.Duration
 
 	found    atomic.Value // the token read from the node's data directory, once the node has demanded one
@@ -35,7 +35,7 @@ type adminClient struct {
 // requestsAtATime limits how many requests a bulk command has in flight.
 const requestsAtATime = 32
 
-// maxAdminAnswer limits an answer, in bytes. The longest answer, a full list of bans, is shorter.
+// maxAdminAnswer limits the size of an answer, in bytes. The longest possible answer, a full list of bans, fits within it.
 const maxAdminAnswer = 64 << 20
 
 // ask sends a request and returns the body of the answer. A body that is not nil is sent as JSON.

@@ -21,8 +21,8 @@ import (
 // plainClient is an HTTP client that ignores HTTP_PROXY, because a proxy could read the token.
 var plainClient = newHTTPClient(nil)
 
-// unverifiedClient does not check certificates. It is only used on loopback, since a node's certificate has the names that other machines use.
-// Nobody can intercept loopback, so this is as safe as the default of plain HTTP.
+// unverifiedClient does not check certificates. It is used only on loopback, where a node's certificate may not match because it has the
+// names that other machines use. Nobody can intercept loopback, so this is as safe as the default of plain HTTP.
 var unverifiedClient = newHTTPClient(&tls.Config{InsecureSkipVerify: true})
 
 func newHTTPClient(config *tls.Config) *http.Client {
@@ -90,8 +90,8 @@ func (c *adminClient) do(ctx context.Context, method, path string, body []byte, 
 	return c.do(ctx, method, path, body, token)
 }
 
-// warnOfClearText warns once before the token leaves this machine in plain HTTP. It first sends a request without the token, so that a
-// user who forgot to enable TLS does not leak the token to the network when the listener requires TLS.
+// warnOfClearText prints a warning, once, before the token leaves this machine in plain HTTP. It first sends a request without the token.
+// If the listener requires TLS, that request fails, so a user who forgot to select TLS does not leak the token to the network.
 func (c *adminClient) warnOfClearText(ctx context.Context, to *url.URL) error {
 	if to.Scheme != "http" || isLoopback(to) || c.warned.Load() {
 		return nil
@@ -116,7 +116,7 @@ func wantsTLS(resp *http.Response) bool {
 	if resp.StatusCode != http.StatusBadRequest || resp.Header.Get("Content-Type") == "application/json" {
 		return false
 	}
-	start, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // the connection may be reset after the text
+	start, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // ignore the error: the server may reset the connection after the text
 	_ = resp.Body.Close()
 	resp.Body = io.NopCloser(bytes.NewReader(start))
 	return bytes.Contains(start, []byte("HTTPS"))
@@ -132,7 +132,7 @@ func explainTLS(err error) error {
 		return err
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return hint.With(invalid, "ask by a name that the certificate has; --server-name adds one to a node's own certificate")
+		return hint.With(invalid, "use a host name that is in the certificate; --server-name adds one to a node's own certificate")
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return hint.With(invalid, "--admin-ca-file takes the certificates to trust; a node writes its own to key_N.crt, beside its key")

@@ -104,7 +104,7 @@ func TestAdminCertificateIsCheckedAndReadAgain(t *testing.T) {
 		o.AdminAddr, o.AdminTLSCertFile, o.AdminTLSKeyFile = "127.0.0.1:0", "admin.pem", "admin-key.pem"
 	})
 	health := "health --admin-ca-file admin.pem --admin-addr " + c.Server(0).Addr("admin").String()
-	expectTyped(t, health, 1, "ask by a name that the certificate has")
+	expectTyped(t, health, 1, "use a host name that is in the certificate")
 	writeAdminPair(t, "127.0.0.1")
 	kit.Await(t, "the new certificate", func() bool { code, _ := typed(t, health); return code == 0 })
 }

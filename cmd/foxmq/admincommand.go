@@ -20,9 +20,9 @@ import (
 // adminAccess holds the token and the TLS settings for all requests of a command. The zero value has no token, and trusts the system's
 // certificate authorities.
 type adminAccess struct {
-	token    string       // from a flag or a variable; may be empty
-	secure   *http.Client // trusts the authorities of --admin-ca-file; nil: there is no such file
-	warnings io.Writer    // nil: none are written
+	token    string       // from a flag or an environment variable; may be empty
+	secure   *http.Client // trusts the authorities in --admin-ca-file; nil if that flag is not set
+	warnings io.Writer    // receives warnings; if nil, they are dropped
 }
 
 // client returns a client for the admin listener at an address.
@@ -46,7 +46,7 @@ func localAdmin(dir string) string {
 		return admin.LocalAddr([]string{data})
 	}
 	var dataDirs []string
-	entries, _ := os.ReadDir(filepath.Join(dir, "data")) // without entries, the default address is used
+	entries, _ := os.ReadDir(filepath.Join(dir, "data")) // if there are no data directories, the default address is used
 	for _, e := range entries {
 		if _, err := parseMember(e.Name()); err == nil {
 			dataDirs = append(dataDirs, filepath.Join(dir, "data", e.Name()))
@@ -62,21 +62,21 @@ type accessFlags struct {
 	flags    *pflag.FlagSet
 }
 
-// tokenSettings are the settings of a node that name its token.
+// tokenSettings lists the node settings that specify the admin token.
 var tokenSettings = []string{"admin-token-file", "admin-token"}
 
-// newAccessFlags adds --admin-ca-file to a command, and the named settings of a node.
+// newAccessFlags adds --admin-ca-file to a command, and a flag for each of the named node settings.
 func newAccessFlags(cmd *cobra.Command, settings ...string) *accessFlags {
 	f := &accessFlags{flags: pflag.NewFlagSet("access", pflag.ContinueOnError)}
 	if len(settings) > 0 {
 		config.Bind(f.flags, &f.settings, settings...)
 	}
-	f.flags.StringVar(&f.caFile, "admin-ca-file", "", "ask by TLS, and trust the certificates in this PEM `file`")
+	f.flags.StringVar(&f.caFile, "admin-ca-file", "", "connect with TLS, and trust the certificates in this PEM `file`")
 	cmd.Flags().AddFlagSet(f.flags)
 	return f
 }
 
-// access reads the flags, and the environment for those that are not set.
+// access returns the token and TLS settings from the flags. For a flag that is not set it reads the environment.
 func (f *accessFlags) access(cmd *cobra.Command) (a adminAccess, err error) {
 	a.warnings = cmd.ErrOrStderr()
 	if err := config.MergeEnv(f.flags, os.Getenv); err != nil {
@@ -88,7 +88,7 @@ func (f *accessFlags) access(cmd *cobra.Command) (a adminAccess, err error) {
 	return a, err
 }
 
-// adminTimeout is the default of --timeout. It is longer than a node takes to report that it could not order a change.
+// adminTimeout is the default of --timeout. It is long enough to receive a node's own error about a change that it could not order.
 const adminTimeout = 10 * time.Second
 
 // adminFunc is the body of a command that sends requests to a node's admin listener.
@@ -114,8 +114,8 @@ func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
 	return cmd
 }
 
-// newListCommand completes a command that gets a list from a node. It prints the list with the function write or, with --json, as sent.
-// A path that ends in "?NAME=" takes the command's optional argument as that parameter.
+// newListCommand completes a command that gets a list from a node. The command prints the list with the function write, or unchanged with
+// --json. If path ends in "?NAME=", the command's optional argument becomes the value of that query parameter.
 func newListCommand[T any](cmd *cobra.Command, path, jsonHelp string, write func(*cobra.Command, *T) error) *cobra.Command {
 	asJSON := cmd.Flags().Bool("json", false, jsonHelp)
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {

@@ -18,17 +18,17 @@ import (
 
 const backupLong = `Write a backup of the whole cluster to FILE, or to standard output if FILE is -.
 
-One node writes it, and the cluster keeps running. The backup contains the state with everything that was acknowledged
-before: sessions, queues and their messages, retained messages, bans, the users of the cluster, and bridges with what they
-have not sent yet. It is verified on the way, and FILE appears only when complete. foxmq restore reads it.
+One node writes the backup while the cluster keeps running. It contains everything that was acknowledged before the command:
+sessions, queues and their messages, retained messages, bans, the cluster's users, and bridges with their unsent messages.
+The backup is verified while it is downloaded, and FILE appears only when it is complete. foxmq restore reads it.
 
---history adds the history that the node keeps with --keep-stream, for reading back and for receipts.
+--history adds the message history that the node keeps with --keep-stream, which serves readers of the past and receipts.
 
 Keep the configuration directory of each node as well: its key, users.toml, secrets and settings are not in the backup.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 
-// backupTimeout is longer than a node takes to report that it cannot write a backup.
+// backupTimeout is the default of --timeout for a backup. It is long enough to receive a node's own error about a backup that fails.
 const backupTimeout = 90 * time.Second
 
 func newBackup() *cobra.Command {
@@ -39,15 +39,15 @@ func newBackup() *cobra.Command {
 		Long:  backupLong,
 		Args:  arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		out, said := cmd.OutOrStdout(), cmd.OutOrStdout()
-		write := func(to io.Writer) error { return saveBackup(cmd, node, history, to, said) }
+		out, summary := cmd.OutOrStdout(), cmd.OutOrStdout()
+		write := func(to io.Writer) error { return saveBackup(cmd, node, history, to, summary) }
 		if args[0] != "-" {
 			return writeNew(args[0], write)
 		}
 		if isTerminal(out) {
 			return usagef("standard output is a terminal: name a file, or redirect it")
 		}
-		said = cmd.ErrOrStderr()
+		summary = cmd.ErrOrStderr()
 		return write(out)
 	})
 	cmd.Flags().BoolVar(&history, "history", false, "include the history that the node keeps")
@@ -65,8 +65,8 @@ func writeNew(path string, write func(to io.Writer) error) error {
 	return files.WriteStream(path, 0o600, write)
 }
 
-// saveBackup downloads a backup from a node into the writer "to", and prints a description of it to the writer "said".
-func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, said io.Writer) error {
+// saveBackup downloads a backup from a node into the writer "to", and prints a one-line description of it to summary.
+func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, summary io.Writer) error {
 	ctx, stop := interruptible(cmd.Context())
 	defer stop()
 	var reading atomic.Pointer[backup.File]
@@ -97,7 +97,7 @@ func saveBackup(cmd *cobra.Command, from *adminClient, history bool, to, said io
 		return err
 	}
 	b, notes := reading.Load(), cmd.ErrOrStderr()
-	fmt.Fprintln(said, "saved", describeBackup(b))
+	fmt.Fprintln(summary, "saved", describeBackup(b))
 	describeSaved(notes, b.History)
 	if !b.HasHistory && (history || b.History.Bridges.Held > 0) {
 		fmt.Fprintln(notes, "the node runs an earlier release, whose backups hold neither backlog nor history: upgrade it")
@@ -110,7 +110,7 @@ func describeBackup(b *backup.File) string {
 	return fmt.Sprintf("%d records, index %d, of %s", b.Records, b.Index, b.Time.UTC().Format(time.RFC3339))
 }
 
-// describeSaved prints what a backup holds beside the state, and what it leaves out.
+// describeSaved prints which history and bridge backlogs a backup contains, and which data it leaves out.
 func describeSaved(w io.Writer, c *history.Contents) {
 	describeBacklogs(w, c, "")
 	if c.Whole {

@@ -13,7 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-const banLong = `Ban clients from the whole cluster. One node takes the command; then all nodes close the banned connections and refuse
+const banLong = `Ban clients from the whole cluster. Send the command to any one node; then all nodes close the banned connections and refuse
 new ones, also after a restart.
 
 KIND is client (VALUE is a client id), user (a user name) or address (an address such as 192.0.2.7, or a prefix such as
@@ -82,7 +82,7 @@ func writeBans(cmd *cobra.Command, list *admin.BanList) error {
 	return t.Flush()
 }
 
-// banEnd returns the time at which a ban ends, or the argument "never" if the ban is permanent.
+// banEnd returns the time at which a ban ends. For a permanent ban it returns the text in the argument never.
 func banEnd(b *admin.Ban, never string) string {
 	if b.Until.IsZero() {
 		return never
@@ -95,14 +95,14 @@ func newDisconnect() *cobra.Command {
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "disconnect CLIENT_ID",
 		Short: "Close a client's connection, whichever node it is connected to",
-		Long: `Close a client's connection, whichever node it is connected to. Its will is published, its session waits, and it may connect
-again: foxmq ban keeps it out.
+		Long: `Close a client's connection, whichever node it is connected to. Its will is published, its session is kept, and it may
+connect again. To prevent that, use foxmq ban.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`,
 		Args: arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		return node.call(cmd.Context(), http.MethodDelete, "/v1/clients/"+pathSegment(args[0])+"?session="+strconv.FormatBool(session), nil, nil)
 	})
-	cmd.Flags().BoolVar(&session, "session", false, "end its session too, connected or not, with subscriptions and queue")
+	cmd.Flags().BoolVar(&session, "session", false, "also delete its session with its subscriptions and queued messages, even if it is not connected")
 	return cmd
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/foxmq/foxmq/internal/client/bench"
 )
 
-const benchLong = `Measure how many messages per second are delivered, how long a message takes and what it costs, on loopback and
-with a load generator of its own. Each run has a broker of its own: one FoxMQ node (one), a cluster of four with
-publishers and subscribers on different nodes (four) and, where it is installed, Mosquitto. The runs of a workload
-take turns, round by round, and the table shows medians. With --addr, brokers that already run are measured instead:
-publishers connect to the first half of the addresses and subscribers to the rest.
+const benchLong = `Measure throughput, latency and resource use on loopback, with a built-in load generator. Each run starts a
+fresh broker: a single FoxMQ node (target one), a cluster of four with publishers and subscribers on different nodes
+(target four), or Mosquitto if it is installed. Each workload runs once on every target per round, and the table shows
+the medians of the rounds. With --addr, brokers that are already running are measured instead: publishers connect to
+the first half of the addresses and subscribers to the rest.
 
 The table goes to standard output, progress to standard error. The exit code is 0 if everything could be measured,
 whatever the figures are.`
@@ -43,7 +43,7 @@ func newBench() *cobra.Command {
 	b := &benchmark{}
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure throughput and latency, beside Mosquitto if it is installed",
+		Short: "Measure throughput and latency, and compare with Mosquitto if it is installed",
 		Long:  benchLong,
 		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -59,14 +59,14 @@ func newBench() *cobra.Command {
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	flags.StringSliceVar(&b.workloads, "workload", nil,
-		"`name` of a workload to measure, several times for several (default: all): "+strings.Join(workloadNames(), ", "))
+		"`name` of a workload to measure; may be repeated (default: all): "+strings.Join(workloadNames(), ", "))
 	flags.StringSliceVar(&b.targets, "target", nil,
-		"`name` of a broker to measure, several times for several: one, four, mosquitto (default: all there are)")
-	flags.StringSliceVar(&b.addrs, "addr", nil, "`host:port` of a broker that already runs, to measure instead")
-	flags.DurationVar(&b.duration, "duration", 3*time.Second, "`time` that a run measures")
-	flags.DurationVar(&b.warmup, "warmup", time.Second, "`time` that a run goes before it measures")
+		"`name` of a broker to measure; may be repeated: one, four, mosquitto (default: all that are available)")
+	flags.StringSliceVar(&b.addrs, "addr", nil, "`host:port` of a broker that is already running, to measure instead of the targets")
+	flags.DurationVar(&b.duration, "duration", 3*time.Second, "`time` for which each run is measured")
+	flags.DurationVar(&b.warmup, "warmup", time.Second, "`time` for which each run warms up before it is measured")
 	flags.IntVar(&b.rounds, "rounds", 3, "`number` of runs of each workload with each broker")
-	flags.DurationVar(&b.idle, "idle", 5*time.Second, "`time` to watch four idle nodes; 0: do not")
+	flags.DurationVar(&b.idle, "idle", 5*time.Second, "`time` to measure a cluster of four without clients; 0: skip this")
 	flags.BoolVar(&b.markdown, "markdown", false, "print the table as Markdown")
 	return cmd
 }
@@ -79,7 +79,7 @@ func workloadNames() []string {
 	return names
 }
 
-// run measures and prints. What was measured before an error is printed too.
+// run runs the benchmark and prints the report. After an error it still prints the results so far.
 func (b *benchmark) run(ctx context.Context) error {
 	if b.rounds < 1 || b.duration <= 0 || b.warmup <= 0 || b.idle < 0 {
 		return usagef("rounds, duration and warmup must be more than 0")

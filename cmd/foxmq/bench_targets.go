@@ -146,15 +146,15 @@ func waitListening(ctx context.Context, addr string) error {
 	}
 }
 
-// processGroup holds what the processes of one measured broker share: a temporary directory, a group that waits for them, and their output.
+// processGroup holds the temporary directory, the errgroup and the output that the processes of one measured broker share.
 type processGroup struct {
 	dir    string
 	group  *errgroup.Group
 	output outputTail
 }
 
-// startInGroup wraps a function that starts processes as a bench.Target's Start. When the run is over or one process ends, all are stopped and
-// their directory is removed.
+// startInGroup turns a function that starts processes into the Start function of a bench.Target. When the run is over or one process ends,
+// all processes are stopped and their directory is removed.
 func startInGroup(start func(context.Context, *processGroup) (bench.Broker, error)) func(context.Context) (
 	bench.Broker, func() error, error,
 ) {

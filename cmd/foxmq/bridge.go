@@ -33,9 +33,9 @@ func newBridgeApply() *cobra.Command {
 	var request admin.BridgeConfig
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "apply [FILE]",
-		Short: "Give the bridges of a file to the whole cluster",
-		Long: "Give the bridges of a file to the whole cluster, at one index. FILE is " + config.DefaultDir + "/" + spec.File + " by default.\n\n" +
-			"A new bridge sends what is published from now on. One that keeps its name keeps its place.",
+		Short: "Configure the cluster's bridges from a file",
+		Long: "Configure the cluster's bridges from a file, on all nodes at once. FILE is " + config.DefaultDir + "/" + spec.File + " by default.\n\n" +
+			"A new bridge sends the messages published from now on. A bridge whose name is unchanged continues where it was.",
 		Args: arguments(0, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		file := append(args, filepath.Join(config.DefaultDir, spec.File))[0]
@@ -66,7 +66,7 @@ func newBridgeApply() *cobra.Command {
 		say("removed", applied.Removed)
 		return nil
 	})
-	cmd.Flags().BoolVar(&request.Remove, "remove", false, "remove the bridges that the file lacks, with what waits for them")
+	cmd.Flags().BoolVar(&request.Remove, "remove", false, "remove the bridges that are not in the file, and drop their unsent messages")
 	return cmd
 }
 
@@ -97,7 +97,7 @@ func newBridgeSkip() *cobra.Command {
 	var all, refused bool
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "skip NAME",
-		Short: "Give up the oldest message that waits, or more",
+		Short: "Skip a bridge's oldest unsent message, or several",
 		Args:  arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		path, query := "/"+pathSegment(args[0]), fmt.Sprint("all=", all)
@@ -117,7 +117,7 @@ func newBridgeSkip() *cobra.Command {
 		return nil
 	})
 	cmd.Flags().Uint64Var(&to, "to", 0, "skip everything before this `index`")
-	cmd.Flags().BoolVar(&all, "all", false, "skip everything that waits")
+	cmd.Flags().BoolVar(&all, "all", false, "skip all unsent messages")
 	cmd.Flags().BoolVar(&refused, "refused", false, "remove the messages that were refused and set aside")
 	return cmd
 }
@@ -126,7 +126,7 @@ func newBridgeList() *cobra.Command {
 	var asJSON bool
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "list",
-		Short: "List the bridges with their owners and lags",
+		Short: "List the bridges with the node that runs each, and how far behind it is",
 		Args:  arguments(0, 0),
 	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var list bridge.Overview

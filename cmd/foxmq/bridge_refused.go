@@ -26,15 +26,15 @@ func newBridgeRefused() *cobra.Command {
 		}
 		return nil
 	})
-	resend.Flags().StringVar(&topic, "topic", "", "publish a message that came in on this `topic`, whatever the rules say")
-	return newGroup("refused", "List, send again and delete the messages that bridges have set aside", newRefusedList(), resend,
+	resend.Flags().StringVar(&topic, "topic", "", "`topic` to publish a refused inbound message on, instead of the one from the bridge's rules")
+	return newGroup("refused", "List, resend or delete the messages that bridges have set aside because they were refused", newRefusedList(), resend,
 		newRefusedChange("delete", "Delete refused messages", func(cmd *cobra.Command, node *adminClient, name, id string) error {
 			return askBridges(cmd, node, http.MethodDelete, name+"/refused"+id, nil, nil)
 		}))
 }
 
-// newRefusedChange returns a command that acts on one or all of the messages that a bridge's remote system has refused. The function run
-// gets the bridge's name and the message's id as escaped path segments with a leading slash. With --all, id is empty.
+// newRefusedChange returns a command that acts on one or all of the refused messages that a bridge has set aside. The function run gets the
+// bridge's name and the message's id as escaped path segments with a leading slash. With --all, id is empty.
 func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, name, id string) error) *cobra.Command {
 	var all bool
 	cmd := newAdminCommand(&cobra.Command{Use: verb + " NAME [ID]", Short: short, Args: arguments(1, 2)},
@@ -55,7 +55,7 @@ func newRefusedList() *cobra.Command {
 	var asJSON bool
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "list [NAME]",
-		Short: "List the refused messages of all bridges or of one, also if it is gone",
+		Short: "List the refused messages of all bridges, or of one bridge, even a removed one",
 		Args:  arguments(0, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		all := []bridge.Refusal{}

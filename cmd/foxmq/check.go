@@ -24,7 +24,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// lookupTimeout is how long foxmq check waits for the addresses of host names.
+// lookupTimeout is how long foxmq check waits for DNS lookups.
 const lookupTimeout = 5 * time.Second
 
 func newCheck() *cobra.Command {
@@ -32,11 +32,11 @@ func newCheck() *cobra.Command {
 	settings := bindSettings(&o)
 	cmd := &cobra.Command{
 		Use:   "check [CONFIG_DIR]",
-		Short: "Say all that is wrong or suspicious in a configuration",
-		Long: `Read a configuration as foxmq run would with the same arguments, and say all that is wrong with it, and what is suspicious. Nothing
-is changed, and a running node is not disturbed.
+		Short: "Report all errors and warnings in a configuration",
+		Long: `Read a configuration as foxmq run would with the same arguments, and report all errors and warnings. The command changes
+nothing, and does not disturb a running node.
 
-The exit code is 1 if the node would not start, and 0 otherwise, also if there are warnings.`,
+The exit code is 1 if the node would not start, and 0 otherwise, even if there are warnings.`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			warnings := &warningHandler{w: cmd.ErrOrStderr()}

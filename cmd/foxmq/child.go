@@ -15,8 +15,8 @@ import (
 // stopWithin is how long a child may take to stop before it is killed.
 const stopWithin = 10 * time.Second
 
-// startChild starts a foxmq process that stops when its standard input ends. That happens when ctx ends and also when this process dies,
-// so no child outlives it. env is added to the inherited variables.
+// startChild starts a foxmq process that stops when its standard input is closed. The input is closed when ctx ends and also when this
+// process dies, so no child outlives its parent. The variables in env are added to the inherited ones.
 func startChild(ctx context.Context, output io.Writer, env []string, exe string, args ...string) (*exec.Cmd, error) {
 	cmd := childCommand(ctx, output, exe, args...)
 	cmd.Env = append(cmd.Env, env...)
@@ -28,7 +28,7 @@ func startChild(ctx context.Context, output io.Writer, env []string, exe string,
 	return cmd, cmd.Start()
 }
 
-// childCommand prepares a process that is killed when ctx ends. Only Linux also kills it if this process is killed.
+// childCommand prepares a child process that is killed when ctx ends. On Linux, the child is also killed if this process is killed.
 func childCommand(ctx context.Context, output io.Writer, exe string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, exe, args...)
 	cmd.Env = childEnvironment(os.Environ())

@@ -2,8 +2,8 @@ package main
 
 import "syscall"
 
-// childAttributes gives a child a process group of its own, so that Ctrl-C reaches this process alone, which then
-// stops the child; and has the kernel kill it if this process dies in whatever way.
+// childAttributes gives a child its own process group, so that Ctrl-C reaches only this process, which then stops the child. It also makes
+// the kernel kill the child if this process dies for any reason.
 func childAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

@@ -32,12 +32,12 @@ const maxDevNodes = 32
 type dev struct {
 	exe                              string // the binary that each node runs
 	nodes                            int
-	mqttPort, adminPort, clusterPort int           // of the first node; the others have the next ones
-	mqttHost, adminHost              string        // "": loopback
-	listeners                        []devListener // the optional ones that are switched on
+	mqttPort, adminPort, clusterPort int           // ports of the first node; each further node adds 1
+	mqttHost, adminHost              string        // empty means loopback
+	listeners                        []devListener // the optional listeners that are switched on
 	settings                         []string      // environment variables for all nodes
 	adminTLS, needsLogin             bool
-	hasToken                         bool // the settings give the admin token
+	hasToken                         bool // the user has set an admin token
 	logFormat                        string
 	verbose                          bool // show all of the nodes' logs, and not only warnings
 	out, err                         io.Writer
@@ -48,14 +48,14 @@ type devNode struct {
 	name                 string
 	mqtt, admin, cluster string
 	listeners            []string // addresses, in the order of dev.listeners
-	pid                  int      // of its process, once it is started
+	pid                  int      // the node's process id, once it is started
 }
 
 const devLong = `Run a cluster on loopback, without users. It keeps a history, so that messages can be read back and have receipts.
 Its address book, keys and data are in a temporary directory. Ctrl-C stops all nodes and removes the directory.
 
-All nodes get the settings of foxmq run that are given as flags or variables; foxmq.toml is not read.
-An address is that of the first node, and the others have the next ports.`
+Settings of foxmq run, given as flags or environment variables, apply to all nodes; foxmq.toml is not read.
+A listener's address applies to the first node, and each further node uses the next port.`
 
 func newDev() *cobra.Command {
 	d, settings := &dev{}, newDevSettings()
@@ -82,15 +82,15 @@ func newDev() *cobra.Command {
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().IntVar(&d.nodes, "nodes", 4, "`number` of nodes")
-	cmd.Flags().IntVar(&d.mqttPort, "port", 1883, "MQTT `port` of the first node; the others have the next ones")
+	cmd.Flags().IntVar(&d.mqttPort, "port", 1883, "MQTT `port` of the first node; each further node uses the next port")
 	cmd.Flags().IntVar(&d.adminPort, "admin-port", 9883, "admin `port` of the first node")
-	cmd.Flags().IntVar(&d.clusterPort, "cluster-port", 19793, "UDP `port` to begin at; those in use are left out")
-	cmd.Flags().BoolVarP(&d.verbose, "verbose", "v", false, "show all that the nodes log, and not only warnings")
+	cmd.Flags().IntVar(&d.clusterPort, "cluster-port", 19793, "first UDP `port` for traffic between the nodes; ports in use are skipped")
+	cmd.Flags().BoolVarP(&d.verbose, "verbose", "v", false, "show the nodes' full logs, not only warnings")
 	cmd.Flags().AddFlagSet(settings.flags)
 	return cmd
 }
 
-// run runs the cluster until ctx ends or a node stops. Only a node that stops is an error.
+// run runs the cluster until ctx ends, and then returns nil. It returns an error if a node fails to start or stops earlier.
 func (d *dev) run(ctx context.Context) (err error) {
 	nodes, err := d.plan()
 	if err != nil {
@@ -137,7 +137,7 @@ func writeDevBook(dir string, nodes []devNode) error {
 	return addressbook.Write(dir, book, keys, false)
 }
 
-// start starts the nodes. group waits for all that were started, even if start fails.
+// start starts the nodes. The errgroup waits for every node that was started, even if start fails.
 func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, nodes []devNode) error {
 	log := &sharedWriter{w: d.err}
 	// Settings are passed as variables, since other users can see a command line. If a name repeats, the last value counts.
@@ -216,7 +216,7 @@ func (d *dev) welcome(dir string, nodes []devNode) {
 	switch {
 	case d.hasToken:
 		fmt.Fprintf(&b, "Watch them at %s, with the admin token that you have set.\n", d.pages(nodes[0]))
-	case d.adminTLS: // with --admin-addr, token show would need --admin-ca-file too
+	case d.adminTLS: // name the address in a variable: with --admin-addr, "token show" would also need --admin-ca-file
 		fmt.Fprintf(&b, "Watch them at %s, with the token of: FOXMQ_ADMIN_ADDR=%s %s token show\n", d.pages(nodes[0]), nodes[0].admin, os.Args[0])
 	default:
 		fmt.Fprintf(&b, "Watch them at %s, with the token of: %s token show --admin-addr %s\n", d.pages(nodes[0]), os.Args[0], nodes[0].admin)

@@ -20,7 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// devDefaults are the defaults of foxmq dev that differ from those of foxmq run. Besides, all addresses are on loopback.
+// devDefaults holds the defaults of foxmq dev that differ from those of foxmq run. In addition, all addresses default to loopback.
 var devDefaults = map[string]string{"allow-anonymous-login": "true", "keep-stream": "24h,256MiB", "log": "compact"}
 
 // notForDev has the settings of foxmq run that foxmq dev cannot take, each with the reason.
@@ -34,7 +34,7 @@ var notForDev = map[string]string{
 // forOneNode has the settings that several nodes cannot share.
 var forOneNode = []string{"unix-socket", "server-reference"}
 
-// portFlags are the flags of foxmq dev that set only the port of a listener.
+// portFlags maps a listener's name to the flag of foxmq dev that sets only its port.
 var portFlags = map[string]string{"mqtt": "port", "admin": "admin-port"}
 
 // devSettings holds the settings of foxmq run that foxmq dev accepts.
@@ -124,7 +124,7 @@ func (s *devSettings) rejectUnsupported(d *dev, typed *pflag.FlagSet) (ignored [
 	return ignored, nil
 }
 
-// listener returns the first node's address from the setting NAME-addr.
+// listener returns the listener with the given name, with the first node's host and port from the setting <name>-addr.
 func (s *devSettings) listener(name, network string) devListener {
 	l := devListener{name: name, network: network}
 	host, port, _ := net.SplitHostPort(s.flags.Lookup(l.flag()).Value.String()) // the flag has checked both
@@ -140,16 +140,16 @@ const (
 
 // devListener is a listener that all nodes have, on consecutive ports.
 type devListener struct {
-	name    string // as in its flag: mqtts for --mqtts-addr
+	name    string // the start of the listener's flag, such as mqtts for --mqtts-addr
 	network string // tcp or udp
 	host    string
-	port    int // of the first node
+	port    int // the first node's port
 }
 
 func (l devListener) flag() string { return l.name + "-addr" }
 
-// plan chooses the ports. Users expect the listeners at the given ports, so it is an error if one is in use. The ports between the nodes
-// can be any free ones.
+// plan chooses the nodes' ports. Users expect the MQTT and admin listeners at the given ports, so it is an error if one is in use. For
+// traffic between the nodes, any free ports will do.
 func (d *dev) plan() ([]devNode, error) {
 	all := append([]devListener{
 		{"mqtt", "tcp", cmp.Or(d.mqttHost, loopbackHost), d.mqttPort},
@@ -167,7 +167,7 @@ func (d *dev) plan() ([]devNode, error) {
 			if err != nil {
 				return nil, l.notFree(l.port+i, err)
 			}
-			defer held.Close() // held until the cluster ports are chosen, so that none of them is this port
+			defer held.Close() // keep it open until the cluster ports are chosen, so that they cannot be this port
 		}
 		nodes[i] = devNode{name: "node" + strconv.Itoa(i), mqtt: addrs[0], admin: addrs[1], listeners: addrs[2:]}
 	}

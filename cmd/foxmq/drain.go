@@ -14,20 +14,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const drainLong = `Send a node's clients to the other nodes, before it is stopped or removed. It goes on ordering.
+const drainLong = `Move a node's clients to the other nodes, before you stop or remove the node. It keeps taking part in consensus.
 
-First /readyz says "draining", so that load balancers move on. After --wait the node refuses new clients and disconnects the others at
---rate, with 0x9C (use another server) and another node's --server-reference. Their wills are sent, and their sessions wait for them on
-every node.
+First /readyz reports "draining", so that load balancers stop using the node. After --wait, the node refuses new clients and
+disconnects the connected ones at --rate, with reason code 0x9C (use another server) and another node's --server-reference.
+Their wills are published, and they can resume their sessions on any node.
 
-The command returns when no client is left and the cluster knows that. It fails if the node cannot tell the cluster, as with a full
-disk or without a quorum. The node goes on draining without it, until --undo or a restart.`
+The command returns when no client is left and the cluster has recorded the disconnections. It fails if the node cannot record them,
+as with a full disk or without a quorum. The node stays in draining mode after the command ends, until --undo or a restart.`
 
 func newDrain() *cobra.Command {
 	var o struct {
-		Rate int           `flag:"rate" default:"100" from:"1" to:"1000000" help:"clients that are disconnected in a second"`
-		Wait time.Duration `flag:"wait" default:"5s" from:"0" to:"1h" help:"time for load balancers to notice, before the first client is"`
-		Undo bool          `flag:"undo" help:"take clients again"`
+		Rate int           `flag:"rate" default:"100" from:"1" to:"1000000" help:"how many clients to disconnect per second"`
+		Wait time.Duration `flag:"wait" default:"5s" from:"0" to:"1h" help:"time for load balancers to notice, before the first client is disconnected"`
+		Undo bool          `flag:"undo" help:"stop draining and accept clients again"`
 	}
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "drain",
@@ -49,7 +49,7 @@ func newDrain() *cobra.Command {
 	return cmd
 }
 
-// drainReportTimeout is how long the command waits for a drained node that cannot report to the cluster.
+// drainReportTimeout is how long the command waits for a node that has no clients left but cannot report that to the cluster.
 const drainReportTimeout = 5 * time.Second
 
 func awaitDrained(cmd *cobra.Command, node *adminClient) error {
@@ -70,7 +70,7 @@ func awaitDrained(cmd *cobra.Command, node *adminClient) error {
 			return errors.New("the node takes clients again: the drain was undone, or the node restarted")
 		case time.Since(lastHealthy) > drainReportTimeout:
 			return hint.With(fmt.Errorf("the clients are gone, but the node cannot tell the cluster: %s", p.Problem),
-				"it can be stopped; the other members hand its clients' work on after --node-timeout, if they have a quorum")
+				"the node can be stopped; the other members take over its clients' work after --node-timeout, if they have a quorum")
 		case p.Clients == nil, p.Problem != "":
 		case *p.Clients == 0:
 			fmt.Fprintln(cmd.OutOrStdout(), "drained; foxmq drain --undo lets clients in again")

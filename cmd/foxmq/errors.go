@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// usageError is a wrong command line.
+// usageError is an error in the command line.
 type usageError struct{ error }
 
 func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
@@ -25,7 +25,7 @@ type exitError struct {
 
 func (e *exitError) Unwrap() error { return e.error }
 
-// unchecked wraps the error that prevented a check, so that the program exits with the code exitUnchecked.
+// unchecked wraps an error that prevented a verification from running, so that the program exits with the code exitUnchecked.
 func unchecked(err error) error { return &exitError{err, exitUnchecked} }
 
 // arguments returns a check that a command's number of arguments is in the range [least, most].

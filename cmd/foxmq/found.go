@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/recovery"
 )
 
-const foundLong = `Start the cluster without missing members, or without missing data.
+const foundLong = `Start a cluster whose nodes are waiting for missing members or missing data.
 
 In three cases nodes wait for all members, since a missing one may have the newest data. This command ends the wait, and
 data that only missing members have is lost:
@@ -20,10 +20,10 @@ data that only missing members have is lost:
 - No node has data. The cluster starts empty. Run the command on one node; the others follow. If the cluster had data
   before, nodes wait for this command even when all are connected: first try to restore the data or a backup. A node
   that gets its old data back later refuses to start.
-- Too many nodes were started from old copies of their data, or without any. They continue from the newest state that
-  one of them has. Run the command on every node.
-- Nodes were restored with --new-cluster from different backups. If a supermajority has the same one, run the command on
-  each of these. The others set their data aside and fetch that state.
+- Too many nodes were started from old copies of their data, or without data. The cluster continues from the newest state
+  that any of the running nodes has. Run the command on every node.
+- Nodes were restored with --new-cluster from different backups. If more than two thirds of the nodes have the same backup,
+  run the command on each of those. The other nodes move their data aside and fetch that backup's state.
 
 A missing member can join later, with an empty data directory.
 

@@ -24,11 +24,11 @@ func newHealth() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health [CONFIG_DIR]",
 		Short: "Tell by the exit code whether the node on this machine is ready",
-		Long: `Ask the admin listener of a running node whether it is ready for clients: exit code 0 if it is, 1 if not. With --live, ask
-whether its process answers at all: restart it only if it does not, since a node that is not ready often waits for others.
+		Long: `Ask a running node whether it is ready for clients: the exit code is 0 if it is, and 1 if not. With --live, ask only whether
+its process answers. Restart a node only if --live fails, since a node that is not ready is often just waiting for other nodes.
 
-Without --admin-addr, the address is that of the node: FOXMQ_ADMIN_ADDR, or admin-addr in foxmq.toml of CONFIG_DIR (foxmq.d), or the
-free port that it has taken because the default one was in use.`,
+Without --admin-addr, the address comes from FOXMQ_ADMIN_ADDR, or from admin-addr in foxmq.toml of CONFIG_DIR (default foxmq.d). If
+neither is set and the node has fallen back to a free port because the default port was in use, that port is used.`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			named := cmd.Flags().Changed("admin-addr")

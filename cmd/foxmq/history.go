@@ -15,13 +15,13 @@ import (
 )
 
 func newHistory() *cobra.Command {
-	return newGroup("history", "Show what a node keeps of the ordered stream, and erase messages", newHistoryShow(), newHistoryErase())
+	return newGroup("history", "Show which message history a node keeps, and erase messages", newHistoryShow(), newHistoryErase())
 }
 
 func newHistoryShow() *cobra.Command {
 	return newAdminCommand(&cobra.Command{
 		Use:   "show",
-		Short: "Show the ranges of indexes that a node has",
+		Short: "Show the ranges of indexes in a node's history",
 		Args:  arguments(0, 0),
 	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var kept admin.Kept
@@ -40,20 +40,20 @@ func newHistoryErase() *cobra.Command {
 	return newAdminCommand(&cobra.Command{
 		Use:   "erase PLACE",
 		Short: "Erase a message's payload from the history of all nodes",
-		Long: `Erase a message's payload and properties from the disks of all nodes, also of those that are down. This cannot be undone.
-PLACE is what foxmq sub --order prints, such as 1234 or 1234.1.
+		Long: `Erase a message's payload and properties from the disks of all nodes, including nodes that are down now. This cannot be undone.
+PLACE is the message's position as foxmq sub --order prints it, such as 1234 or 1234.1.
 
-Within a minute the payload is in no file of a running node's data directory, if the cluster has a quorum. Each node logs when it is done.
+If the cluster has a quorum, each running node removes the payload from its data directory within a minute, and logs when it is done.
 
-A copy that is retained or queued is not erased: clear or consume it, then erase again. Backups and directories that were set aside
-keep their copies. Receipts of other messages stay valid.`,
+A retained or queued copy of the message is not erased: clear or consume it, then erase again. Backups, and data directories that
+were moved aside, keep their copies. Receipts of other messages stay valid.`,
 		Args: arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		return node.call(cmd.Context(), http.MethodDelete, "/v1/stream/"+pathSegment(args[0]), nil, nil)
 	})
 }
 
-// parseFrom turns the value of --from into that of the user property foxmq-from. A time without a zone is local.
+// parseFrom converts the value of --from to the value of the MQTT user property foxmq-from. A time without a zone is local time.
 func parseFrom(text string, now time.Time) (string, error) {
 	if _, ok := history.ParseMessageID(text); ok {
 		return text, nil

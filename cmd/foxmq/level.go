@@ -12,19 +12,19 @@ import (
 	"github.com/foxmq/foxmq/internal/node"
 )
 
-const levelLong = `Show the machine level of the cluster, and which members it waits for before it rises to the next.
+const levelLong = `Show the cluster's machine level (the version of its replicated state), and which members must be upgraded before it can rise.
 
 Upgrade nodes one by one. New behaviour takes effect on all nodes at once, when all of them run the new program. After
 that, the old program can no longer be used.
 
-A member that will not return prevents this. --without tells one node to ignore such members for an hour. When a
-supermajority of nodes has been told, the cluster rises without them; they can return with the new program.`
+A member that will never return blocks the new level. --without tells one node to ignore such members for an hour. Once more than
+two thirds of the nodes have been told, the level rises without those members; they can return later with the new program.`
 
 func newLevel() *cobra.Command {
 	var without []int
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "level",
-		Short: "Show the machine level of the cluster, and what the next one waits for",
+		Short: "Show the machine level of the cluster, and what keeps it from rising",
 		Long:  levelLong,
 		Args:  arguments(0, 0),
 	}, func(cmd *cobra.Command, asked *adminClient, _ []string) error {
@@ -39,7 +39,7 @@ func newLevel() *cobra.Command {
 		fmt.Fprintln(cmd.OutOrStdout(), describeLevel(&s))
 		return nil
 	})
-	cmd.Flags().IntSliceVar(&without, "without", nil, "`members` to leave behind, by number, such as 2 or 2,5")
+	cmd.Flags().IntSliceVar(&without, "without", nil, "`members` not to wait for, by number, such as 2 or 2,5")
 	return cmd
 }
 

@@ -19,8 +19,8 @@ func newLogVerify() *cobra.Command {
 	return &cobra.Command{
 		Use:   "verify DIR",
 		Short: "Check the data directory of a stopped node",
-		Long: `Check every record of the log and of the state in a data directory, such as foxmq.d/data/0, of a stopped node, or in a
-copy of one. Nothing is changed. Damage is reported with file and offset.
+		Long: `Check every record of the event log and of the state in a stopped node's data directory, such as foxmq.d/data/0, or in a
+copy of such a directory. Nothing is changed. Damage is reported with file and offset.
 
 An incomplete record at the end of the log, as a crash leaves it, is reported but harmless: the next start removes it.
 
@@ -40,12 +40,12 @@ not a data directory, a running node uses it, or it needs a newer foxmq.`,
 func newLogRepair() *cobra.Command {
 	return &cobra.Command{
 		Use:   "repair DIR",
-		Short: "Truncate a damaged log, so that a node without peers starts",
-		Long: `Truncate the log in a data directory at the first damaged or missing record, so that the node starts with what was
-written before. Everything after that is lost, except for a copy in DIR/log/corrupt. First run foxmq log verify to see the
-damage, and restore a backup instead if you have a newer one.
+		Short: "Truncate a damaged log, so that a node without peers can start",
+		Long: `Truncate the event log in a data directory at the first damaged or missing record, so that the node can start with the
+records before it. The later records are lost to the node; a copy of them is kept in DIR/log/corrupt. First run
+foxmq log verify to see the damage. If you have a backup that is newer than the damage, restore that instead.
 
-A node with peers needs no repair: it fetches what is missing from them.`,
+A node with peers needs no repair: it fetches the missing data from them.`,
 		Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			damage, bytes, err := store.Repair(args[0])

@@ -20,12 +20,12 @@ var version string
 
 // The exit codes.
 const (
-	exitOK        = 0 // done, or stopped as asked
+	exitOK        = 0 // the command succeeded, or was stopped on request
 	exitFailed    = 1 // the command failed
 	exitUsage     = 2 // wrong usage
-	exitUnchecked = 3 // a check could not be made
+	exitUnchecked = 3 // a verification could not be carried out
 
-	exitRemoved = 4  // the node is no member any more, so a supervisor need not start it again
+	exitRemoved = 4  // the node was removed from the cluster, so a supervisor need not restart it
 	exitTimeout = 27 // timed out; Mosquitto's clients use the same code
 )
 
@@ -34,7 +34,7 @@ func main() {
 	os.Exit(run(context.Background(), os.Args[1:], stdio{os.Stdin, os.Stdout, os.Stderr}))
 }
 
-// stdio is what a command reads and writes.
+// stdio holds the standard input, output and error streams of a command.
 type stdio struct {
 	in       io.Reader
 	out, err io.Writer
@@ -64,8 +64,8 @@ func run(ctx context.Context, args []string, std stdio) int {
 	return exitFailed
 }
 
-// newRoot builds the tree of commands. started becomes true once a command's arguments are accepted, so any earlier error is a usage
-// error.
+// newRoot builds the tree of commands. The result *started becomes true once a command's arguments are accepted, so any earlier error is a
+// usage error.
 func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	started = new(bool)
 	root = newGroup("foxmq", "An MQTT broker that runs as a cluster without a leader",
@@ -76,7 +76,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newHealth(), newStatus(), newTrace(),
 		newMembers(), newLevel(), newDrain(), newFound(), newBackup(), newRestore(), newLog(),
 	)
-	root.Args = cobra.ArbitraryArgs // so that unknownCommand reports a wrong command, and not cobra
+	root.Args = cobra.ArbitraryArgs // so that an unknown command is reported by unknownCommand, not by cobra
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.PersistentPreRun = func(*cobra.Command, []string) { *started = true }
 	root.SetFlagErrorFunc(wrongFlag)
@@ -88,7 +88,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	return root, started
 }
 
-// newGroup makes a command that only holds others.
+// newGroup returns a command that only groups subcommands.
 func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 	group := &cobra.Command{
 		Use:   use,

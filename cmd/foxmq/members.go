@@ -24,12 +24,12 @@ import (
 
 const membersLong = `Show the members of the cluster, and the changes that are under way.
 
-Members change while the cluster runs. A change is a whole new list, which the operators of a supermajority of the members
-must approve: name their admin listeners with --admin, or have each run foxmq members approve on the file that was written.
-It takes effect as soon as a supermajority of the new list is there, too: members that have approved, and newcomers that
-have caught up. Clients of members that stay are not disconnected.
+Members can change while the cluster runs. Each change is a complete new member list, which more than two thirds of the members
+must approve: name their admin listeners with --admin, or have each operator run foxmq members approve on the new address book.
+The list takes effect once more than two thirds of its own members are ready, too: existing members that have approved, and new
+members that have caught up. Clients of the members that stay are not disconnected.
 
-STATE is asked (the node that answers), connected, missing, or unresponsive: connected, but taking no part, as with a full disk.`
+STATE is asked (the node that answered), connected, missing, or unresponsive (connected but not keeping up, as with a full disk).`
 
 func newMembers() *cobra.Command {
 	cmd := newMembersCommand(&cobra.Command{Use: "members", Short: "Show and change the members of the cluster", Long: membersLong},
@@ -49,7 +49,7 @@ func newMembers() *cobra.Command {
 }
 
 func newMembersBook() *cobra.Command {
-	return newMembersCommand(&cobra.Command{Use: "book", Short: "Print the address book of the present members", Args: arguments(0, 0)},
+	return newMembersCommand(&cobra.Command{Use: "book", Short: "Print the address book of the current members", Args: arguments(0, 0)},
 		func(cmd *cobra.Command, nodes admins, _ []string) error {
 			present, err := nodes.present(cmd.Context())
 			switch {
@@ -64,7 +64,7 @@ func newMembersBook() *cobra.Command {
 }
 
 func newMembersWithdraw() *cobra.Command {
-	return newMembersCommand(&cobra.Command{Use: "withdraw", Short: "Withdraw the approval of a list that is not decided yet", Args: arguments(0, 0)},
+	return newMembersCommand(&cobra.Command{Use: "withdraw", Short: "Withdraw the approval of a member list that is not decided yet", Args: arguments(0, 0)},
 		func(cmd *cobra.Command, nodes admins, _ []string) error {
 			err := nodes.sendApproval(cmd.Context(), http.MethodDelete, nil)
 			if err == nil {
@@ -77,9 +77,9 @@ func newMembersWithdraw() *cobra.Command {
 // admins holds the clients for the admin listeners of several members.
 type admins []*adminClient
 
-// newMembersCommand completes a command that sends requests to several nodes, which --admin names.
+// newMembersCommand completes a command that sends requests to the nodes in --admin or, without that flag, to one node.
 func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []string) error) *cobra.Command {
-	addrs := cmd.Flags().StringSlice("admin", nil, "admin listeners of several members in place of --admin-addr, as `A,B,C`")
+	addrs := cmd.Flags().StringSlice("admin", nil, "admin addresses of several members, instead of --admin-addr, as `A,B,C`")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		var nodes admins
 		for _, addr := range *addrs {
@@ -103,15 +103,15 @@ func (a admins) each(f func(i int, node *adminClient) error) []error {
 	return errs
 }
 
-// sendApproval has all nodes give or withdraw their approval of a change of members.
+// sendApproval asks all nodes to give (PUT) or withdraw (DELETE) their approval of a change of members.
 func (a admins) sendApproval(ctx context.Context, method string, body any) error {
 	return errors.Join(a.each(func(_ int, node *adminClient) error {
 		return node.call(ctx, method, "/v1/members/approval", body, nil)
 	})...)
 }
 
-// gather gets path from all nodes. For a node that fails, the answer is nil and failures has the reason. It returns an error only if all
-// nodes fail.
+// gather sends a GET request for path to all nodes. For a node that fails, the answer is nil and failures has the reason. It returns an
+// error only if all nodes fail.
 func gather[T any](ctx context.Context, a admins, path string) (answers []*T, failures []error, _ error) {
 	answers = make([]*T, len(a))
 	failures = a.each(func(i int, node *adminClient) error {
@@ -142,16 +142,16 @@ func (a admins) members(ctx context.Context) (furthest *admin.MemberList, _ erro
 	return furthest, err
 }
 
-// presentList is the member list in force, from which a change starts.
+// presentList is the cluster's current member list, from which a change starts.
 type presentList struct {
 	admin.Book
 	*membership.List
 	founding *addressbook.Book
-	known    admins  // the nodes that report this list; only they approve, so that a lying node cannot get its own list approved
-	failures []error // for each node that was asked, why it gave no answer
+	known    admins  // the nodes that report this list; only they are asked to approve, so a lying node cannot get a false list approved
+	failures []error // for each node that was asked, why it gave no answer; nil if it answered
 }
 
-// present returns the latest list that a node has.
+// present returns the newest member list that any of the nodes reports.
 func (a admins) present(ctx context.Context) (*presentList, error) {
 	answers, failures, err := gather[admin.Book](ctx, a, "/v1/members/book")
 	var p *presentList
@@ -160,7 +160,7 @@ func (a admins) present(ctx context.Context) (*presentList, error) {
 			continue
 		}
 		book, err := addressbook.Parse("the answer of "+a[i].addr, []byte(answer.Text))
-		encoded, _ := base64.StdEncoding.DecodeString(answer.Founding) // Decode rejects the partial result of an error
+		encoded, _ := base64.StdEncoding.DecodeString(answer.Founding) // if this fails, Decode rejects the partial result
 		founding, foundingErr := addressbook.Decode(encoded)
 		if err := cmp.Or(err, foundingErr); err != nil {
 			return nil, err
@@ -220,12 +220,12 @@ func writeChanges(w io.Writer, s *membership.Status) {
 			state += "; new and not started or catching up: " + membership.Name(p.CatchingUp)
 		}
 		fmt.Fprintf(w, "list %d (%s) with %s: %s\n", s.Number+1, p.ID, membership.Name(p.Members), state)
-		fmt.Fprintf(w, "list %d waits for %s\n", s.Number+1, s.WaitsFor(&p)) // not p.WaitsFor, which older nodes leave out
+		fmt.Fprintf(w, "list %d waits for %s\n", s.Number+1, s.WaitsFor(&p)) // computed here, since older nodes do not send p.WaitsFor
 	}
 }
 
-// writeLists prints the member list and pending changes of the most up-to-date node. It omits the cluster's first list if that is
-// unchanged.
+// writeLists prints the member list and the pending changes that the most up-to-date node reports. It omits the list if the members have
+// never changed.
 func writeLists(w io.Writer, answers []answer) {
 	s := slices.MaxFunc(answers, func(a, b answer) int { return cmp.Compare(a.status.Node.Index, b.status.Node.Index) }).status.Node.List
 	if s.Number > 1 {

@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	// reconnectWithin is how long a change waits for absent members before it is refused. One that has just started needs a moment.
+	// reconnectWithin is how long a change waits for absent members before it is refused, since one may just have been started.
 	reconnectWithin = 5 * time.Second
-	// membersEvery is how often nodes are asked while a command waits.
+	// membersEvery is how often a waiting command polls the nodes for the member list.
 	membersEvery = 50 * time.Millisecond
 )
 
 // poll fetches the member list from the nodes until the function pending returns "" or the time is over, and returns the last list. Any
-// other result of that function says what the command is waiting for, and is shown on a terminal.
+// other result of pending describes what the command is waiting for, and is shown on a terminal.
 func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*admin.MemberList) string) (seen *admin.MemberList, _ error) {
 	var shown atomic.Value
 	shown.Store("")
@@ -51,8 +51,8 @@ func (a admins) poll(cmd *cobra.Command, within time.Duration, pending func(*adm
 	return seen, err
 }
 
-// refreshConnected updates the list "seen", so that only members that answer one of the nodes now are marked as connected. A member that
-// has just crashed or hung still looks connected for some seconds. If no node answers, the list stays as it is.
+// refreshConnected corrects the list "seen": a member is marked as connected only if it answers one of the nodes right now. Without this, a
+// member that has just crashed or hung would look connected for some seconds. If no node answers, the list stays as it is.
 func (a admins) refreshConnected(ctx context.Context, seen *admin.MemberList) {
 	type nodes struct{ Data []struct{ Node int } }
 	answers, _, _ := gather[nodes](ctx, a, "/v1/nodes")
@@ -73,7 +73,7 @@ func (a admins) refreshConnected(ctx context.Context, seen *admin.MemberList) {
 	}
 }
 
-// review shows a change, refuses it if it would lose the quorum, and on a terminal asks before keys are erased.
+// review prints a change of members, and refuses it if it would lose the quorum. On a terminal it asks before members' keys are erased.
 func (c *change) review(cmd *cobra.Command, present *presentList, next *membership.List) (*quorumForecast, error) {
 	if err := writeChange(cmd.OutOrStdout(), present.List, next); err != nil {
 		return nil, err
@@ -118,8 +118,8 @@ func (c *change) check(cmd *cobra.Command, present *presentList, next *membershi
 	return o, cmp.Or(err, refused)
 }
 
-// approve has the nodes approve an address book, and prints the result. Without --wait it waits for the new list only if the members' vote
-// on it is already decided, because a script may start the new members only after this command.
+// approve asks the nodes to approve an address book, and prints the result. Without --wait, it waits for the new list to take effect only
+// if enough members have already approved it. It must not wait otherwise, since a script may start the new members only after it returns.
 func (c *change) approve(cmd *cobra.Command, present *presentList, book *addressbook.Book, path string) error {
 	text, err := book.Text()
 	if err != nil {
@@ -158,7 +158,7 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 			"the approvals still hold; foxmq members withdraw takes them back"))
 	case c.wait > 0:
 		return cmp.Or(refused, fmt.Errorf("list %d is not approved: the approvals have lapsed, were withdrawn, or another list won", next.Number))
-	case refused != nil && len(p.Approved) >= seen.Quorum: // the change goes on without those nodes
+	case refused != nil && len(p.Approved) >= seen.Quorum: // enough members approved, so the nodes that refused only cause warnings
 		for _, err := range splitErrors(refused) {
 			warn(cmd.ErrOrStderr(), err.Error())
 		}

@@ -25,19 +25,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const changeLong = `The command writes the next address book, and has the nodes of --admin approve it. It returns when that list is in force, or says
-whose approval or which newcomer the list waits for. It refuses a change that would lose the quorum, and on a terminal it asks before
-a member's key is erased.`
+const changeLong = `The command writes the new address book, and asks the nodes in --admin to approve it. It returns when the new member list
+is in force, or else prints which approvals or new members are still missing. It refuses a change that would lose the quorum.
+On a terminal it asks for confirmation before a member's key is erased.`
 
 const joinLong = `
 
-Let each newcomer make its own key with foxmq address-book new-key, and give the public keys with --public-key, in the order of the
-arguments. Then a newcomer needs only the address book. Otherwise the private keys are made here, and you have to copy them.`
+Best create each new member's key on its own machine with foxmq address-book new-key, and pass the public keys to --public-key, in the
+order of the arguments. Then you copy only the address book. Otherwise this command creates the private keys, and you must copy them too.`
 
 // change holds the arguments and flags of a command that changes the members.
 type change struct {
 	leave []int
-	join  []membership.Member // the new members, without keys; Number is negative for one that replaces nobody
+	join  []membership.Member // the new members, without keys; Number is that of the member to replace, or negative
 
 	dryRun, force, yes bool
 	approvalTTL, wait  time.Duration
@@ -53,7 +53,7 @@ func newMembersAdd() *cobra.Command {
 		c.join = append(c.join, membership.Member{Number: -1, Addr: addr})
 		return err
 	})
-	cmd.Flags().StringVar(&c.ownAddr, "own-addr", "", "`host:port` (UDP) at which the others reach a node that is alone so far")
+	cmd.Flags().StringVar(&c.ownAddr, "own-addr", "", "`host:port` (UDP) at which the new members reach this node, if it has run alone so far")
 	return cmd
 }
 
@@ -82,7 +82,7 @@ func newMembersReplace() *cobra.Command {
 func newMembersApprove() *cobra.Command {
 	var c change
 	cmd := newMembersCommand(&cobra.Command{
-		Use: "approve FILE", Short: "Approve the address book that add, remove or replace has written", Args: arguments(1, 1),
+		Use: "approve FILE", Short: "Approve an address book that foxmq members add, remove or replace has written", Args: arguments(1, 1),
 	}, func(cmd *cobra.Command, nodes admins, args []string) error {
 		book, err := addressbook.Load(args[0])
 		if err != nil {
@@ -119,7 +119,8 @@ func parseMember(text string) (int, error) {
 	return int(number), nil
 }
 
-// command returns a command that calls the function "take" with each argument, and then proposes the change.
+// command returns a command that calls the function take with each argument, and then proposes the change. If joins is true, the change
+// adds members, and the command gets the flags for that.
 func (c *change) command(use, short string, joins bool, take func(arg string) error) *cobra.Command {
 	cmd := newMembersCommand(&cobra.Command{Use: use, Short: short, Long: short + ".\n\n" + changeLong, Args: arguments(1, event.MaxMembers)},
 		func(cmd *cobra.Command, nodes admins, args []string) error {
@@ -131,7 +132,7 @@ func (c *change) command(use, short string, joins bool, take func(arg string) er
 			return c.propose(cmd, nodes)
 		})
 	c.bind(cmd)
-	cmd.Flags().StringVarP(&c.dir, "output-dir", "O", "", "`directory` for the next address book, and for keys that are made here (default list-N)")
+	cmd.Flags().StringVarP(&c.dir, "output-dir", "O", "", "`directory` for the new address book and any generated keys (default list-N)")
 	if joins {
 		cmd.Long += joinLong
 		cmd.Flags().StringSliceVar(&c.publicKeys, "public-key", nil, "PEM `files` with the newcomers' public keys, from foxmq address-book new-key")
@@ -142,10 +143,10 @@ func (c *change) command(use, short string, joins bool, take func(arg string) er
 
 func (c *change) bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only show what would change")
-	cmd.Flags().DurationVar(&c.approvalTTL, "for", time.Hour, "how long the approval holds")
-	cmd.Flags().DurationVar(&c.wait, "wait", 0, "wait so long for further approvals and for newcomers, and fail unless the list is in force then")
+	cmd.Flags().DurationVar(&c.approvalTTL, "for", time.Hour, "how long the approval stays valid")
+	cmd.Flags().DurationVar(&c.wait, "wait", 0, "how long to wait for further approvals and for new members; fail if the new list is not in force by then")
 	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask before a key is erased")
-	cmd.Flags().BoolVar(&c.force, "force", false, "approve even if too few members take part to keep the quorum")
+	cmd.Flags().BoolVar(&c.force, "force", false, "approve even if too few members are active to keep the quorum")
 }
 
 var errEarlierList = errors.New("it has an earlier list")

@@ -12,16 +12,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// quorumForecast tells whether a change of members keeps the quorum, given which members are active now. It holds member numbers.
+// quorumForecast predicts whether a change of members keeps the quorum, given which members are active now. Its slices hold member numbers.
 type quorumForecast struct {
 	next *membership.List
 
-	missing, unresponsive []int // present members that are not active
+	missing, unresponsive []int // current members that are not active: not connected, or connected but lagging
 	leaving               []int // active members that are not in the next list
-	blocking              []int // leaving members whose address a newcomer takes, so that it can start only after they stop
-	spare                 int   // how many members can stop while the present list keeps its quorum; negative: it has none
+	blocking              []int // leaving members whose address a new member takes over, which can start only after they stop
+	spare                 int   // how many more members can stop before the current list loses its quorum; negative if it is lost
 
-	available     int  // members of the next list that can run while no present member stops
+	available     int  // how many members of the next list can run without any current member stopping
 	staleApproval bool // a member approved the change and then became inactive; its approval still counts for the next list
 }
 
@@ -55,7 +55,7 @@ func newQuorumForecast(present, next *membership.List, seen *admin.MemberList) *
 			o.staleApproval = true
 		}
 	}
-	if o.staleApproval { // the list may come into force before any further newcomer runs
+	if o.staleApproval { // the next list may take effect before more new members run, so count only those that are ready
 		o.available, o.blocking = o.available+len(proposal.Ready), nil
 	} else {
 		o.available += len(newcomers) - len(o.blocking)
@@ -104,7 +104,7 @@ func (o *quorumForecast) refusal() error {
 	return hint.With(errors.New(strings.Join(why, "\n")), "%s", strings.Join(remedies, "; or "))
 }
 
-// writeCaution prints which members and keys are still needed. It is printed before the steps that start newcomers.
+// writeCaution prints which old members must keep running or must stop. Call it before printing how to start the new members.
 func (o *quorumForecast) writeCaution(w io.Writer) {
 	switch {
 	case o.mustStop() > 0 && o.refusal() == nil:

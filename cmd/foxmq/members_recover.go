@@ -19,14 +19,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const recoverLong = `Make a new cluster of what a stopped node has, when so many members are gone for good that nothing is ordered any more.
+const recoverLong = `Create a new cluster from a stopped node's data, when so many members are permanently lost that there is no quorum.
 
-Stop all survivors, and run this with --dry-run on each: it shows how far that node has come. Run it without on the one with
-the highest index. It writes the directory of a node that is alone, with a new key, all of that state, the bridges' backlog
-and the history, and leaves the old data where they are. Copy users, secrets and settings there, start it, and add the other
-machines with foxmq members add.
+Stop all surviving nodes, and run this command with --dry-run on each: it shows the last index that the node has. Then run it
+without --dry-run on the node with the highest index. It writes the configuration directory of a single node, with a new key,
+the survivor's state, the bridges' backlog and the history. The old data stays where it is. Copy users, secrets and settings to
+the new directory, start the node, and add the other machines with foxmq members add.
 
-What only the missing members had is lost. Should they come back, they cannot connect to the new cluster.`
+Data that only the missing members had is lost. If they come back, they cannot connect to the new cluster.`
 
 func newMembersRecover() *cobra.Command {
 	var o foxmq.Options
@@ -35,7 +35,7 @@ func newMembersRecover() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "recover [CONFIG_DIR]",
-		Short: "Go on from a survivor when too many members are gone for good",
+		Short: "Create a new cluster from a surviving node when too many members are permanently lost",
 		Long:  recoverLong,
 		Args:  arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,12 +66,12 @@ func newMembersRecover() *cobra.Command {
 	for _, name := range []string{"secret-key-file", "secret-key", "data-dir"} {
 		cmd.Flags().AddFlag(settings.Lookup(name))
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show how far this node has come")
-	cmd.Flags().StringVarP(&dir, "output-dir", "O", "recovered.d", "new configuration `directory`, with the data in it")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the last index that this node has")
+	cmd.Flags().StringVarP(&dir, "output-dir", "O", "recovered.d", "configuration `directory` to create; it will also contain the data")
 	return cmd
 }
 
-// salvage reads the data of a stopped node and prints its last stream index. If h is not nil, the replayed log is written to h.
+// salvage reads the data of a stopped node and prints its last stream index. If h is not nil, the replayed transactions are written to h.
 func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node.Salvage, err error) {
 	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest, Replicated: id.Peers(), Ours: id.Ours, First: id.First})
 	if errors.Is(err, store.ErrInUse) {

@@ -22,11 +22,11 @@ const (
 	enoughSpace = 4 << 30
 )
 
-// setMemoryLimit sets Go's memory limit from that of the container or service, so that garbage is collected before the process is
-// killed. GOMEMLIMIT overrides it.
+// setMemoryLimit sets Go's memory limit from that of the container or service, so that garbage is collected before the system kills the
+// process. The variable GOMEMLIMIT overrides it.
 func setMemoryLimit(log *zap.Logger) {
 	switch limit, err := memlimit.Set(); {
-	case err != nil: // there are no control groups
+	case err != nil: // for example, the system has no cgroups
 		log.Debug("no memory limit found", zap.Error(err))
 	case limit < math.MaxInt64:
 		log.Info("memory limit set", zap.Int64("bytes", limit))
@@ -34,8 +34,8 @@ func setMemoryLimit(log *zap.Logger) {
 	fitAddressLimit(store.AddressSpace(), log)
 }
 
-// fitAddressLimit lowers Go's memory limit to fit a limit on address space. It warns if that limit is small, because Go's runtime ends
-// a process that reaches it with nothing but "out of memory".
+// fitAddressLimit lowers Go's memory limit to fit a limit on address space. It warns if that limit is small, because a process that reaches
+// it dies with only the message "out of memory", which does not name the cause.
 func fitAddressLimit(space uint64, log *zap.Logger) {
 	if space < enoughSpace {
 		log.Warn("address space is limited; under load the node may end with \"out of memory\"", zap.Uint64("bytes", space),
@@ -48,11 +48,11 @@ func fitAddressLimit(space uint64, log *zap.Logger) {
 }
 
 // By default Go lets the heap grow to twice the live data, and keeps the garbage of a burst for minutes. Checkpoints add copies of all
-// changed records. Without tuning, a node would use three or four times the memory that its limits count.
+// changed records. Without tuning, a node would use three or four times as much memory as its configured limits suggest.
 const (
 	allowedGarbage  = 384 << 20 // bytes of garbage that are always allowed
 	minGCPercent    = 30        // lowest GOGC; less would make the collector run too often
-	idleBytes       = 8 << 20   // a process that allocates less between two checks counts as idle
+	idleBytes       = 8 << 20   // a process that allocates fewer bytes than this between two checks counts as idle
 	gcCheckInterval = time.Second
 )
 
@@ -62,7 +62,7 @@ type gcTuner struct {
 	released  uint64 // total bytes allocated when memory was last returned to the system
 }
 
-// check returns the value for GOGC, and whether to return memory to the system now. That happens once after each burst.
+// check returns the value for GOGC, and whether to return memory to the system now, which happens once after each burst of allocation.
 func (w *gcTuner) check(live, allocated uint64) (percent int, release bool) {
 	quiet := allocated-w.allocated < idleBytes
 	w.allocated = allocated
@@ -82,7 +82,7 @@ func limitGarbage(ctx context.Context) {
 	for present := 100; pace.Sleep(ctx, gcCheckInterval); {
 		metrics.Read(samples)
 		percent, release := watch.check(samples[0].Value.Uint64(), samples[1].Value.Uint64())
-		if percent != present { // setting it stops the world
+		if percent != present { // set it only when it changes, since SetGCPercent stops the world
 			present = percent
 			debug.SetGCPercent(percent)
 		}

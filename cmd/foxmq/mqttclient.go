@@ -17,7 +17,7 @@ import (
 )
 
 // withConnection adds the connection flags of an MQTT client to cmd, and makes cmd call the function "work". That function gets the
-// arguments without those that belong to -D (--property) flags. An interruption or a closed output pipe is not an error.
+// positional arguments, without the extra words that -D (--property) takes. An interrupt or a closed output pipe is not an error.
 func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Context, *cobra.Command, []string) error) *cobra.Command {
 	c.Bind(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -62,7 +62,7 @@ func errFilter(filter string) error {
 	return usagef("topic filter %q: + must be a whole level, and # the last one", filter)
 }
 
-// withTimeout returns a context that times out after d, or never if d is 0. Its cause is an error with the exit code exitTimeout.
+// withTimeout returns a context that times out after d, or never if d is 0. A timeout's cause is an error with the exit code exitTimeout.
 func withTimeout(ctx context.Context, d time.Duration, what string) (context.Context, context.CancelFunc) {
 	if d == 0 {
 		return context.WithCancel(ctx)

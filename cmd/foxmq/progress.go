@@ -38,7 +38,7 @@ func withProgress(w io.Writer, text func() string, work func() error) error {
 	return work()
 }
 
-// repeat calls f after each interval until stop is called. stop waits for a call that is under way.
+// repeat calls f after each interval until the returned function stop is called, which waits for a running call of f.
 func repeat(interval time.Duration, f func()) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -63,7 +63,7 @@ type rates struct {
 	messages, bytes atomic.Int64
 
 	begun time.Time
-	// The time and counts at the last call of line. Only the goroutine that prints uses them.
+	// The time and the counts at the last call of the method line. Only the goroutine that prints uses them.
 	at                      time.Time
 	lastMessages, lastBytes int64
 }

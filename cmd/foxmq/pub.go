@@ -21,7 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-const pubLong = `Publish messages, to one server or to several that take over from each other.
+const pubLong = `Publish messages to a server. If several servers are given, the command fails over between them.
 
 The options are those of mosquitto_pub, so -h is the host. Messages at QoS 1 and 2 are sent again until the server has
 acknowledged them.
@@ -38,18 +38,18 @@ type publication struct {
 }
 
 type publicationSettings struct {
-	Topic       string        `flag:"topic" short:"t" help:"topic to publish to, as the first argument is"`
-	Message     string        `flag:"message" short:"m" help:"message, as the second argument is"`
-	File        string        `flag:"file" short:"f" is:"file" help:"file that is the message"`
+	Topic       string        `flag:"topic" short:"t" help:"topic to publish to; an alternative to the first argument"`
+	Message     string        `flag:"message" short:"m" help:"message to publish; an alternative to the second argument"`
+	File        string        `flag:"file" short:"f" is:"file" help:"publish the contents of this file as one message"`
 	Lines       bool          `flag:"stdin-line" short:"l" help:"publish each line of standard input"`
 	Stdin       bool          `flag:"stdin-file" short:"s" help:"publish standard input as one message"`
-	Null        bool          `flag:"null-message" short:"n" help:"publish an empty message, which deletes what is retained"`
+	Null        bool          `flag:"null-message" short:"n" help:"publish an empty message; with --retain, this deletes the topic's retained message"`
 	QoS         int           `flag:"qos" short:"q" from:"0" to:"2" help:"quality of service"`
 	Retain      bool          `flag:"retain" short:"r" help:"have the server keep the message for later subscribers"`
-	Repeat      int           `flag:"repeat" default:"1" from:"1" to:"1000000000" help:"publish the message so many times"`
-	RepeatDelay time.Duration `flag:"repeat-delay" from:"0" to:"3650d" help:"time between those"`
-	Rate        bool          `flag:"rate" help:"print how much is published"`
-	Order       bool          `flag:"order" help:"print each message's place and time in the order of all messages; needs QoS 1 or 2"`
+	Repeat      int           `flag:"repeat" default:"1" from:"1" to:"1000000000" help:"how many times to publish the message"`
+	RepeatDelay time.Duration `flag:"repeat-delay" from:"0" to:"3650d" help:"pause between the repetitions"`
+	Rate        bool          `flag:"rate" help:"print the publishing rate"`
+	Order       bool          `flag:"order" help:"print each message's position and time in the cluster's order; needs QoS 1 or 2"`
 }
 
 func newPub() *cobra.Command {
@@ -227,7 +227,7 @@ func (p *publication) repeated(message []byte) iter.Seq2[[]byte, error] {
 // maxMessage is the largest message that MQTT allows.
 const maxMessage = 256 << 20
 
-// lines returns the lines of a text, without a byte-order mark. A line is valid until the next one.
+// lines yields the lines of a text, without a leading byte-order mark. Each line is valid only until the next one is read.
 func lines(in io.Reader) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		scanner := bufio.NewScanner(in)

@@ -53,12 +53,12 @@ func writeQueues(w io.Writer, list []admin.Queue) error {
 }
 
 type queueSettings struct {
-	Messages int    `flag:"max-messages" from:"1" to:"1048576" help:"limit on its messages, and on its dead letters (at first 100000)"`
-	Bytes    int    `flag:"max-bytes" is:"bytes" from:"1" to:"1GiB" help:"the same for their size (at first 64MiB)"`
-	Expiry   string `flag:"expiry" is:"time" help:"time without a member after which it is removed, or never (at first 7d)"`
-	Attempts int    `flag:"max-attempts" from:"1" to:"1000000" help:"failures after which a message becomes a dead letter (at first 5)"`
-	Prefetch int    `flag:"prefetch" from:"1" to:"1024" help:"unacknowledged messages of one member (at first 32)"`
-	AtLimit  string `flag:"at-limit" help:"when it is full: drop new messages, or refuse their publishers (at first drop)"`
+	Messages int    `flag:"max-messages" from:"1" to:"1048576" help:"maximum messages in the queue, and maximum dead letters (new queue: 100000)"`
+	Bytes    int    `flag:"max-bytes" is:"bytes" from:"1" to:"1GiB" help:"maximum size of the queue's messages, and of its dead letters (new queue: 64MiB)"`
+	Expiry   string `flag:"expiry" is:"time" help:"remove the queue after this time without a subscriber, or never (new queue: 7d)"`
+	Attempts int    `flag:"max-attempts" from:"1" to:"1000000" help:"failed deliveries after which a message becomes a dead letter (new queue: 5)"`
+	Prefetch int    `flag:"prefetch" from:"1" to:"1024" help:"maximum unacknowledged messages per subscriber (new queue: 32)"`
+	AtLimit  string `flag:"at-limit" help:"what a full queue does: drop (discard new messages) or refuse (reject the publish) (new queue: drop)"`
 }
 
 func newQueueSet() *cobra.Command {
@@ -98,7 +98,7 @@ func newQueueSet() *cobra.Command {
 func newQueueRemove() *cobra.Command {
 	return newAdminCommand(&cobra.Command{
 		Use:   "remove NAME",
-		Short: "Remove a queue with its messages, or with NAME.dead only its dead letters",
+		Short: "Remove a queue and its messages; give NAME.dead to remove only its dead letters",
 		Args:  arguments(1, 1),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		return node.call(cmd.Context(), http.MethodDelete, "/v1/queues/"+pathSegment(args[0]), nil, nil)

@@ -14,11 +14,11 @@ import (
 )
 
 func newQuota() *cobra.Command {
-	return newGroup("quota", "See who holds how much of the cluster, and limit users", newQuotaList(), newQuotaSet(), newQuotaRemove())
+	return newGroup("quota", "Show and limit how much of the cluster's resources each user holds", newQuotaList(), newQuotaSet(), newQuotaRemove())
 }
 
 func newQuotaList() *cobra.Command {
-	return newListCommand(&cobra.Command{Use: "list [USER]", Short: "List what users hold, the largest first, with their quotas", Args: arguments(0, 1)},
+	return newListCommand(&cobra.Command{Use: "list [USER]", Short: "List users' resource use and quotas, largest users first", Args: arguments(0, 1)},
 		"/v1/quotas?user=", "show them as JSON", func(cmd *cobra.Command, list *admin.AccountList) error {
 			if !list.Enforced {
 				cmd.PrintErrln("Shares and quotas do not apply yet; see `foxmq level`.")
@@ -51,25 +51,25 @@ func writeAccounts(w io.Writer, list *admin.AccountList) error {
 	return t.Flush()
 }
 
-// quotaHelp says what is counted in each pool, that is, in each resource that a quota can limit.
+// quotaHelp holds the flag's help text for each pool, that is, for each resource that a quota can limit.
 var quotaHelp = map[string]string{
 	"connections":        "connections to all nodes",
 	"sessions":           "persistent sessions",
-	"will_bytes":         "size of its wills, with long client ids and unreleased packet ids",
-	"subscription_bytes": "size of its persistent and shared subscriptions, about 1KiB each",
+	"will_bytes":         "size of the user's wills; long client ids and QoS 2 packet ids awaiting PUBREL also count",
+	"subscription_bytes": "size of the user's persistent and shared subscriptions, about 1KiB each",
 	"retained":           "retained messages",
-	"retained_bytes":     "size of its retained messages",
-	"queues":             "queues that its clients have created",
-	"waiting":            "messages that wait in its sessions and queues",
-	"waiting_bytes":      "size of those messages",
-	"direct":             "its messages to $to that wait for their recipients",
-	"direct_bytes":       "size of its messages to $to",
+	"retained_bytes":     "size of the user's retained messages",
+	"queues":             "queues that the user's clients have created",
+	"waiting":            "messages waiting in the user's sessions and queues",
+	"waiting_bytes":      "size of the messages waiting in the user's sessions and queues",
+	"direct":             "the user's direct messages ($to/CLIENT_ID) that wait for their recipients",
+	"direct_bytes":       "size of the user's waiting direct messages ($to/CLIENT_ID)",
 }
 
 func poolFlag(p admin.Pool) string { return strings.ReplaceAll(p.Name, "_", "-") }
 
 func newQuotaSet() *cobra.Command {
-	cmd := newQuotaChange("set", "Limit what a user may hold in the whole cluster; the value none removes a quota",
+	cmd := newQuotaChange("set", "Limit a user's resources in the whole cluster; the value none removes a quota",
 		func(cmd *cobra.Command, p admin.Pool) (string, bool) {
 			flag := cmd.Flags().Lookup(poolFlag(p))
 			return flag.Value.String(), flag.Changed
@@ -107,6 +107,6 @@ func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) 
 		}
 		return node.call(cmd.Context(), http.MethodPut, "/v1/quotas", change, nil)
 	})
-	cmd.Flags().BoolVar(&change.Anonymous, "anonymous", false, "instead of a user: all anonymous clients together")
+	cmd.Flags().BoolVar(&change.Anonymous, "anonymous", false, "apply to all anonymous clients together, instead of a user")
 	return cmd
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const receiptLong = `Get and verify proofs that a supermajority of the members signed a message's place.
+const receiptLong = `Get and verify proofs that a supermajority of the members signed a message's position in the order.
 
 A node that runs with --keep-stream gives a receipt to the message's publisher, and to clients that may subscribe to its topic.
 foxmq pub and sub print each message's index with --order. Anybody who has the address book can verify a receipt offline.
@@ -31,7 +31,7 @@ foxmq pub and sub print each message's index with --order. Anybody who has the a
     foxmq receipt verify bid.receipt --address-book address-book.toml`
 
 func newReceipt() *cobra.Command {
-	group := newGroup("receipt", "Get and verify proofs of a message's place", newReceiptGet(), newReceiptVerify())
+	group := newGroup("receipt", "Get and verify proofs of a message's position in the order", newReceiptGet(), newReceiptVerify())
 	group.Long = receiptLong
 	return group
 }
@@ -40,8 +40,8 @@ func newReceiptGet() *cobra.Command {
 	var connection cli.Connection
 	var o struct {
 		Output   string        `flag:"output" short:"o" help:"file to write (default the standard output)"`
-		Detached bool          `flag:"detached" help:"leave the payload out; verify then needs --payload"`
-		Timeout  time.Duration `flag:"timeout" short:"W" default:"30s" from:"1ms" to:"3650d" help:"how long to wait, and then end with exit code 27"`
+		Detached bool          `flag:"detached" help:"leave the payload out of the receipt; foxmq receipt verify then needs --payload"`
+		Timeout  time.Duration `flag:"timeout" short:"W" default:"30s" from:"1ms" to:"3650d" help:"how long to wait before exiting with code 27"`
 	}
 	cmd := &cobra.Command{Use: "get INDEX[.NUMBER]", Short: "Get the receipt for the message at an index"}
 	config.Bind(cmd.Flags(), &o)
@@ -84,7 +84,7 @@ func newReceiptVerify() *cobra.Command {
 	var o verifySettings
 	cmd := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Verify a receipt offline and print what it proves; - is the standard input",
+		Short: "Verify a receipt offline and print what it proves; FILE - reads standard input",
 		Args:  arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := o.verify(cmd.InOrStdin(), args[0])
@@ -101,7 +101,7 @@ func newReceiptVerify() *cobra.Command {
 func (o *verifySettings) verify(stdin io.Reader, path string) (*receipt.Proven, error) {
 	book, err := addressbook.Load(o.Book)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = hint.With(err, "name the cluster's with --address-book; a node that runs alone has alone/address-book.toml in its data directory")
+		err = hint.With(err, "name the cluster's address book with --address-book; a node that runs alone has alone/address-book.toml in its data directory")
 	}
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (o *verifySettings) verify(stdin io.Reader, path string) (*receipt.Proven, 
 	return p, err
 }
 
-// readReceiptInput reads a receipt or a payload, up to one byte more than a valid one can have.
+// readReceiptInput reads a receipt or a payload. It stops one byte past the size limit, so that oversized input fails verification.
 func readReceiptInput(stdin io.Reader, path string) ([]byte, error) {
 	in, err := openInput(stdin, path)
 	if err != nil {
@@ -134,7 +134,7 @@ func readReceiptInput(stdin io.Reader, path string) ([]byte, error) {
 // timeLayout is the layout of a message's consensus time.
 const timeLayout = "2006-01-02T15:04:05.000000000Z"
 
-// provenText is the output of receipt verify. It quotes what clients chose, so that they cannot forge further lines.
+// provenText is the output format of receipt verify. It quotes the text that clients control, so that they cannot forge output lines.
 const provenText = `valid: signed by members %v of the %d in list %d
 index:    %d, number %d
 time:     %s

@@ -19,11 +19,11 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-const replyLong = `Reply to requests, as foxmq request and other MQTT 5 clients make them: with a text, with the output of a command, or else
-with the request itself.
+const replyLong = `Reply to requests from foxmq request or other MQTT 5 clients. The reply is TEXT, the output of --command, or else the
+request's own payload.
 
-The command is run by the shell for one request after the other. It reads the request from standard input, and its topic from
-the variable MQTT_TOPIC. Of several processes with one $share/GROUP/FILTER, one gets each request.
+The shell runs --command for one request at a time, with the request on standard input and its topic in the variable MQTT_TOPIC.
+If several processes reply on the same $share/GROUP/FILTER, each request goes to only one of them.
 
     foxmq reply swarm/time --command date`
 
@@ -36,7 +36,7 @@ type replier struct {
 
 type replierSettings struct {
 	QoS     int    `flag:"qos" short:"q" default:"1" from:"0" to:"2" help:"quality of service"`
-	Count   int    `flag:"count" short:"C" from:"1" to:"1000000000" help:"end after so many requests (default never)"`
+	Count   int    `flag:"count" short:"C" from:"1" to:"1000000000" help:"exit after this many requests (default never)"`
 	Command string `flag:"command" help:"command whose output is the reply"`
 }
 
@@ -53,7 +53,7 @@ func newReply() *cobra.Command {
 }
 
 func (r *replier) run(ctx context.Context, cmd *cobra.Command, args []string) error {
-	if err := config.Resolve(&r.replierSettings); err != nil { // -q 0 is stored as config.Off, which this turns into 0
+	if err := config.Resolve(&r.replierSettings); err != nil { // -q 0 is stored as config.Off, which Resolve turns into 0
 		return err
 	}
 	link, err := link(cmd, &r.connection, r.QoS == 2)
@@ -127,8 +127,8 @@ func (r *replier) output(ctx context.Context, cmd *cobra.Command, request *mqtt.
 
 const requestLong = `Publish a request and print the reply.
 
-Whoever has subscribed to the topic may reply: foxmq reply, or any MQTT 5 client, on the response topic that comes with the
-request and with its correlation data.
+Any subscriber of the topic may reply: foxmq reply, or any MQTT 5 client that publishes to the request's response topic with
+the request's correlation data.
 
     foxmq request swarm/time now`
 
@@ -142,7 +142,7 @@ type request struct {
 type requestSettings struct {
 	QoS     int           `flag:"qos" short:"q" default:"1" from:"0" to:"2" help:"quality of service"`
 	Count   int           `flag:"count" short:"C" default:"1" from:"1" to:"1000000000" help:"number of replies to wait for"`
-	Timeout time.Duration `flag:"timeout" short:"W" default:"10s" from:"1ms" to:"3650d" help:"how long to wait, and then end with exit code 27"`
+	Timeout time.Duration `flag:"timeout" short:"W" default:"10s" from:"1ms" to:"3650d" help:"how long to wait before exiting with code 27"`
 	Reply   string        `flag:"response-topic" short:"e" help:"topic of the replies (default a random one below foxmq/reply)"`
 }
 
@@ -159,7 +159,7 @@ func newRequest() *cobra.Command {
 }
 
 func (r *request) run(ctx context.Context, cmd *cobra.Command, args []string) error {
-	if err := config.Resolve(&r.requestSettings); err != nil { // -q 0 is stored as config.Off, which this turns into 0
+	if err := config.Resolve(&r.requestSettings); err != nil { // -q 0 is stored as config.Off, which Resolve turns into 0
 		return err
 	}
 	link, err := link(cmd, &r.connection, r.QoS == 2)

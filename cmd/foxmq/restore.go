@@ -18,18 +18,18 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const restoreLong = `Restore a backup of foxmq backup into the data directory of a stopped node. FILE may be -, for standard input. The
+const restoreLong = `Restore a file written by foxmq backup into the data directory of a stopped node. FILE may be -, for standard input. The
 address book, the key and the data directory are found in the same way as by foxmq run.
 
 The whole backup is verified before anything is replaced, and the old contents of the data directory are kept.
-History in the data directory stays in use as far as it is provably part of the restored stream. The command says what it
-leaves out.
+Message history that is already in the data directory is kept where it provably belongs to the restored stream. The command
+prints which data it leaves out.
 
 A node of a running cluster needs no backup: it fetches everything from the others. If all nodes have lost their data, or
 to return to an earlier state, stop all nodes, restore the same FILE on each, and start them.
 
---new-cluster restores the backup on other nodes, of any number, with their own address book and keys. Restore the same
-FILE on each of them before the first one starts. Clients keep their sessions.`
+--new-cluster restores the backup into a different cluster, of any size, with its own address book and keys. Restore the same
+FILE on each of its nodes before the first one starts. Clients keep their sessions.`
 
 func newRestore() *cobra.Command {
 	var o foxmq.Options
@@ -66,7 +66,7 @@ func newRestore() *cobra.Command {
 	for _, name := range []string{"secret-key-file", "secret-key", "data-dir"} {
 		cmd.Flags().AddFlag(settings.Lookup(name))
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup, and show which cluster it is of")
+	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup, and show which cluster it comes from")
 	cmd.Flags().BoolVar(&newCluster, "new-cluster", false, "restore the backup of another cluster on the nodes of this address book")
 	return cmd
 }
@@ -150,10 +150,10 @@ func startsNewCluster(id *identity.Identity, b *backup.File, asked bool) (bool, 
 		return true, nil
 	case id.Alone:
 		return false, hint.With(errors.New("the backup is of a cluster, and there is no address book here"),
-			"put the address book and this node's key in place; or --new-cluster has this node go on alone")
+			"put the address book and this node's key in place; or use --new-cluster to run this node alone from the backup")
 	}
 	return false, hint.With(errors.New("the backup is of another cluster: the address book has other keys"),
-		"foxmq restore --check shows of which; --new-cluster has the nodes of this address book go on from it")
+		"foxmq restore --check shows its cluster; --new-cluster restores it on the nodes of this address book")
 }
 
 // installBackup writes the new contents of the data directory, and returns where the old ones were moved.

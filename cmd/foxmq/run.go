@@ -23,14 +23,14 @@ import (
 
 const runLong = `Run one node of a cluster.
 
-CONFIG_DIR (foxmq.d) holds address-book.toml, this node's key_N.pem, users.toml, and if you like permissions.toml
+CONFIG_DIR (default foxmq.d) holds address-book.toml, this node's key_N.pem, users.toml, and optionally permissions.toml
 and foxmq.toml. A node that has neither an address book nor a key runs alone. CONFIG_DIR need not exist.
 
-Each flag can also be given as a variable (--mqtt-addr as FOXMQ_MQTT_ADDR) or as a key of foxmq.toml (mqtt-addr).
-The flag wins, then the variable, then the file. The log's level is FOXMQ_LOG or RUST_LOG: off, error, warn, info,
-debug, trace, or a list like info,foxmq::gossip=debug; the log's format as a variable is FOXMQ_LOG_FORMAT.
+Each flag can also be given as an environment variable (--mqtt-addr as FOXMQ_MQTT_ADDR) or as a key of foxmq.toml (mqtt-addr).
+A flag overrides a variable, which overrides the file. FOXMQ_LOG or RUST_LOG sets the log level: off, error, warn, info,
+debug, trace, or a list like info,foxmq::gossip=debug. The variable for the log format (--log) is FOXMQ_LOG_FORMAT.
 
-The first Ctrl-C stops the node cleanly, the second at once.`
+The first Ctrl-C stops the node cleanly; a second one ends it at once.`
 
 func newRun() *cobra.Command {
 	var o foxmq.Options
@@ -110,7 +110,7 @@ func hintOnAccess(err error) error {
 	return err
 }
 
-// newLogger makes the log of a node, with colour if it goes to a terminal.
+// newLogger returns a node's logger, which uses colour if w is a terminal.
 func newLogger(format string, w io.Writer) (*zap.Logger, error) {
 	filter, err := logging.FromEnvironment(os.Getenv)
 	if err != nil {
@@ -135,16 +135,16 @@ func reloadOnHangup(server *foxmq.Server) (stop func()) {
 	}
 }
 
-// interruptible returns a context that the first SIGINT or SIGTERM cancels. The second ends the process at once,
-// since signals then have their default effect again.
+// interruptible returns a context that the first SIGINT or SIGTERM cancels. A second signal ends the process at once, since the handler is
+// removed after the first.
 func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	return ctx, stop
 }
 
-// untilEnd returns a context that is cancelled when r ends. A node of foxmq dev stops this way, because its input pipe closes no matter how
-// the parent process ends. The goroutine that reads r runs until r ends.
+// untilEnd returns a context that is cancelled when r reaches its end. The nodes of foxmq dev stop this way, because their input pipe
+// closes however the parent process ends. The goroutine that reads r runs until then.
 func untilEnd(ctx context.Context, r io.Reader) context.Context {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {

@@ -23,19 +23,19 @@ func newStatus() *cobra.Command {
 	var flags *accessFlags
 	cmd := &cobra.Command{
 		Use:   "status [ADMIN_ADDR...]",
-		Short: "Show the state of the cluster, as one node or several tell it",
-		Long: `Ask the admin listeners of running nodes for their state, and show one line for each. The exit code is 1 if one does
-not answer. Without an address it asks the node on this machine (127.0.0.1:9883, or what FOXMQ_ADMIN_ADDR says). All
-are asked with one token, if any; it may also be in FOXMQ_ADMIN_TOKEN.
+		Short: "Show the state of the cluster, as reported by one or more nodes",
+		Long: `Ask the admin listeners of running nodes for their state, and show one line for each. The exit code is 1 if a node does
+not answer. Without an address, the command asks the node on this machine (FOXMQ_ADMIN_ADDR, or else 127.0.0.1:9883). The
+same token, if any, is sent to all nodes; it may also be in FOXMQ_ADMIN_TOKEN.
 
-Members that were not asked follow in a table of their own, with what the others know of them: whether they are connected and for how
-long, how far their clocks are ahead, and the highest machine level that their programs speak.
+A second table shows the members that were not asked, as the other nodes see them: whether they are connected and for how long,
+how far their clocks are ahead, and the highest machine level that they support.
 
-Below the tables is a line for each problem that a node reports, with its remedy. In JSON they are the status's "problems".
+Below the tables is a line for each problem that a node reports, with its remedy. With --json they are in the field "problems".
 
-LAG is by how many transactions a node is behind the first of those that were asked. Two nodes with one INDEX have one
-HASH, or something is wrong. With --verbose, UNANSWERED is how many events of the node the peer has not answered yet,
-and DELAY how long the node thinks that a message takes to it.`,
+LAG is how many transactions a node is behind the most advanced node that was asked. Nodes with the same INDEX must have the
+same HASH. With --verbose, UNANSWERED is how many of the node's events the peer has not acknowledged yet, and DELAY is the
+node's estimate of how long a message takes to reach the peer.`,
 		RunE: func(cmd *cobra.Command, addrs []string) error {
 			access, err := flags.access(cmd)
 			if err != nil {
@@ -63,8 +63,8 @@ and DELAY how long the node thinks that a message takes to it.`,
 	}
 	flags = newAccessFlags(cmd, tokenSettings...)
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show each node's peers too")
-	cmd.Flags().BoolVarP(&again, "watch", "w", false, "show it again every second, until Ctrl-C")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "show all that the nodes say, as JSON")
+	cmd.Flags().BoolVarP(&again, "watch", "w", false, "refresh every second, until Ctrl-C")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the nodes' complete status as JSON")
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "how long to wait for the answers")
 	return cmd
 }
@@ -72,9 +72,9 @@ and DELAY how long the node thinks that a message takes to it.`,
 // answer is one node's response to GET /status.
 type answer struct {
 	addr   string
-	body   json.RawMessage // as the node sent it
-	status status.Status   // the fields that this version knows
-	err    error           // not nil: there is no answer
+	body   json.RawMessage // the JSON as the node sent it
+	status status.Status   // the fields of body that this version knows
+	err    error           // why there is no answer; nil if the node answered
 }
 
 // askAll asks all nodes at once and returns their answers in the same order.

@@ -17,7 +17,7 @@ import (
 
 // writeTable writes a line for each node that answered, and if verbose, one for each of its peers.
 func writeTable(w io.Writer, answers []answer, verbose bool) error {
-	indexes := map[int]uint64{} // of the nodes that answered, by member number
+	indexes := map[int]uint64{} // the stream index of each node that answered, by member number
 	var highest uint64
 	for _, a := range answers {
 		if a.err == nil {
@@ -53,7 +53,7 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 	return t.Flush()
 }
 
-// levelText formats a machine level. The first release reports none, and is at level 1.
+// levelText formats a machine level. FoxMQ's first release reports no level, and is at level 1.
 func levelText(is uint64) string { return strconv.FormatUint(max(is, 1), 10) }
 
 // writeAlone writes a line for each node that has no address book.
@@ -65,7 +65,7 @@ func writeAlone(w io.Writer, answers []answer) {
 	}
 }
 
-// writeLevels prints, for each node that supports a higher machine level than it is at, what must happen before the upgrade.
+// writeLevels prints a line for each node that supports a higher machine level than the current one, with what the rise is waiting for.
 func writeLevels(w io.Writer, answers []answer) {
 	for _, a := range answers {
 		if s := &a.status.Node.Level; a.err == nil && s.Speaks > s.Level {
@@ -130,14 +130,14 @@ func writePeers(w io.Writer, s *status.Status, highest uint64, indexes map[int]u
 	}
 }
 
-// seenMember is what a queried node reports about a member that was not queried.
+// seenMember is a queried node's report about a member that was not queried.
 type seenMember struct {
 	gossip.PeerStatus
 	node node.PeerStatus
 }
 
-// unasked returns the members that were not asked, by number. It prefers the report of a node that is connected to the member,
-// or else of the one that was connected last.
+// unasked returns the reports about the members that were not queried, by member number. Of several reports about a member, it prefers one
+// from a node that is connected to the member, and then the one whose connection state changed most recently.
 func unasked(answers []answer) map[int]seenMember {
 	all := map[int]seenMember{}
 	for _, a := range answers {
@@ -178,7 +178,7 @@ func writeMembers(w io.Writer, answers []answer) error {
 		case m.Connected:
 			state = "connected"
 		}
-		if m.For > 0 { // older releases do not report it
+		if m.For > 0 { // older releases do not report how long the state has lasted
 			lasts = m.For.Round(time.Second).String()
 		}
 		if m.RTT > 0 {

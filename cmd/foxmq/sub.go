@@ -15,10 +15,10 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-const subLong = `Print the messages of topics, of one server or of several that take over from each other.
+const subLong = `Subscribe to topics and print their messages. If several servers are given, the command fails over between them.
 
-The options are those of mosquitto_sub, so -h is the host. With --order each line begins with the message's place and time in
-the order of all messages, which are the same on every node. With --from it begins in the past, if the node has --keep-stream.
+The options are those of mosquitto_sub, so -h is the host. With --order each line begins with the message's position and time in
+the cluster's order, which are the same on every node. --from starts with past messages, if the node runs with --keep-stream.
 
     foxmq sub 'swarm/#' -v
     foxmq sub '#' --order --server node0:1883,node1:1883
@@ -40,13 +40,13 @@ type subscription struct {
 }
 
 type subscriptionSettings struct {
-	QoS          int           `flag:"qos" short:"q" from:"0" to:"2" help:"highest QoS at which messages come"`
-	Count        int           `flag:"count" short:"C" from:"1" to:"1000000000" help:"end after so many messages (default never)"`
-	Timeout      time.Duration `flag:"timeout" short:"W" from:"0" to:"3650d" help:"end after this time, with exit code 27"`
-	NoRetained   bool          `flag:"no-retained" short:"R" help:"leave out messages that were retained before"`
-	RetainedOnly bool          `flag:"retained-only" help:"print only those, and end at the first new message"`
-	AsPublished  bool          `flag:"retain-as-published" help:"show whether new messages are to be retained"`
-	Exit         bool          `flag:"exit-after-subscribe" short:"E" help:"end when the server has subscribed the client"`
+	QoS          int           `flag:"qos" short:"q" from:"0" to:"2" help:"highest QoS at which to receive messages"`
+	Count        int           `flag:"count" short:"C" from:"1" to:"1000000000" help:"exit after this many messages (default never)"`
+	Timeout      time.Duration `flag:"timeout" short:"W" from:"0" to:"3650d" help:"exit with code 27 after this time"`
+	NoRetained   bool          `flag:"no-retained" short:"R" help:"do not print messages that were retained before the subscription"`
+	RetainedOnly bool          `flag:"retained-only" help:"print only retained messages, and exit at the first new message"`
+	AsPublished  bool          `flag:"retain-as-published" help:"keep the retain flag of new messages as their publisher set it"`
+	Exit         bool          `flag:"exit-after-subscribe" short:"E" help:"exit as soon as the server has granted the subscription"`
 }
 
 func newSub() *cobra.Command {
@@ -57,14 +57,14 @@ func newSub() *cobra.Command {
 		Long:  subLong,
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVarP(&s.topics, "topic", "t", nil, "topic `filter` to subscribe to, as an argument is")
-	flags.StringArrayVarP(&s.exclude, "filter-out", "T", nil, "`filter` of topics to leave out")
+	flags.StringArrayVarP(&s.topics, "topic", "t", nil, "topic `filter` to subscribe to; an alternative to the arguments")
+	flags.StringArrayVarP(&s.exclude, "filter-out", "T", nil, "`filter` for topics whose messages are not printed")
 	flags.StringArrayVarP(&s.unsubscribe, "unsubscribe", "U", nil, "`filter` to unsubscribe from")
 	config.Bind(flags, &s.subscriptionSettings)
 	s.printer.Bind(flags)
-	flags.BoolVar(&s.printer.Order, "order", false, "print each message's place and time in the order of all messages")
-	flags.StringVar(&s.from, "from", "", "begin at this `place`: an index, a time, a time ago such as 15m, or 0 for the oldest that is kept")
-	flags.BoolVar(&s.rate, "rate", false, "print how much comes instead of the messages")
+	flags.BoolVar(&s.printer.Order, "order", false, "print each message's position and time in the cluster's order")
+	flags.StringVar(&s.from, "from", "", "start at this `position` in the history: an index, a time, an age such as 15m, or 0 for the oldest message")
+	flags.BoolVar(&s.rate, "rate", false, "print the receiving rate instead of the messages")
 	return withConnection(cmd, &s.connection, s.run)
 }
 
@@ -97,7 +97,7 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 	return err
 }
 
-// feed returns what to subscribe to.
+// feed returns the subscription that the flags and arguments describe.
 func (s *subscription) feed(args []string) (client.Feed, error) {
 	feed := client.Feed{
 		Positions: s.printer.Order, Properties: s.connection.Properties.Of("subscribe"), Unsubscribe: s.unsubscribe, Fresh: s.connection.Fresh(),
@@ -149,7 +149,7 @@ func (o *output) flush() error {
 	return nil
 }
 
-// receive prints messages until a flag such as --count ends the command. If r is not nil, it only counts them.
+// receive prints messages until a flag such as --count ends the command. If r is not nil, it counts them in r instead of printing them.
 func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *client.Subscriber, r *rates) (err error) {
 	out := &output{to: cmd.OutOrStdout()}
 	if s.Exit {

@@ -15,14 +15,14 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-const tokenLong = `Manage who may use the admin listener, its API and its pages.
+const tokenLong = `Manage the tokens that give access to the admin listener: its API and its web pages.
 
-A node has an administrator's token of its own: that of --admin-token-file, or one that it keeps in its data directory. Further ones
-have a name and a role, and their hashes are in tokens.toml of the configuration directory. A running node reads that file when it
-changes; copy it to the other nodes, and the tokens hold there too.`
+Each node has its own administrator token: the one from --admin-token-file, or else one that it generates in its data directory.
+Further tokens have a name and a role, and their hashes are stored in tokens.toml in the configuration directory. A running node
+reads that file when it changes. Copy it to the other nodes to make the tokens valid there too.`
 
 func newToken() *cobra.Command {
-	group := newGroup("token", "Manage tokens for the API and the pages", newTokenShow(), newTokenGenerate(), newTokenAdd(), newTokenList(), newTokenRemove())
+	group := newGroup("token", "Manage tokens for the admin API and the web pages", newTokenShow(), newTokenGenerate(), newTokenAdd(), newTokenList(), newTokenRemove())
 	group.Long = tokenLong
 	return group
 }
@@ -48,11 +48,11 @@ func tokensFile(args []string) string {
 
 func newTokenAdd() *cobra.Command {
 	var o struct {
-		Role string `flag:"role" is:"role" default:"viewer" of:"administrator,viewer,publisher" help:"administrator; viewer, who changes nothing and sees no payloads; or publisher"`
+		Role string `flag:"role" is:"role" default:"viewer" of:"administrator,viewer,publisher" help:"administrator, viewer (changes nothing and sees no payloads) or publisher"`
 	}
 	cmd := &cobra.Command{
 		Use:   "add NAME [CONFIG_DIR]",
-		Short: "Make a token and print it, which cannot be repeated",
+		Short: "Create a token and print it; it cannot be shown again",
 		Long:  tokenLong,
 		Args:  arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -101,7 +101,7 @@ func newTokenRemove() *cobra.Command {
 func newTokenGenerate() *cobra.Command {
 	return &cobra.Command{
 		Use:   "generate FILE",
-		Short: "Write a random token for --admin-token-file, unless the file has one",
+		Short: "Write a random token for --admin-token-file, unless the file already has one",
 		Args:  arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := args[0]

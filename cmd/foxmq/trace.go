@@ -19,19 +19,19 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-const traceLong = `Follow messages through all nodes, and print for each where its time went.
+const traceLong = `Follow messages through all nodes, and print how long each step took.
 
 KIND is client (VALUE is a client id), topic (a topic filter) or address (an address such as 192.0.2.7, or a prefix such as
-192.0.2.0/24). A client's messages are those that it publishes and those that it is sent. Ctrl-C ends the trace.
+192.0.2.0/24). A client's trace covers the messages that it publishes or receives. Ctrl-C ends the trace.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 
-// traceEvery is how often a trace is read.
+// traceEvery is how often the command polls the node for the trace.
 const traceEvery = 500 * time.Millisecond
 
 type traceOptions struct {
 	For     time.Duration `flag:"for" default:"10m" from:"1s" to:"1h" help:"stop after this time"`
-	Count   int           `flag:"count" short:"C" default:"100" from:"1" to:"500" help:"stop after so many ordered messages"`
+	Count   int           `flag:"count" short:"C" default:"100" from:"1" to:"500" help:"stop after this many messages have been ordered"`
 	Payload string        `flag:"payload" default:"hidden" of:"hidden,text,hex" help:"how to show the first KiB of each payload"`
 	JSON    bool          `flag:"json" help:"print a line of JSON for each message"`
 }
@@ -40,7 +40,7 @@ func newTrace() *cobra.Command {
 	var o traceOptions
 	cmd := newAdminCommand(&cobra.Command{
 		Use:       "trace KIND VALUE",
-		Short:     "Follow messages through the cluster, and show where their time goes",
+		Short:     "Follow messages through the cluster, and show how long each step takes",
 		Long:      traceLong,
 		Example:   "  foxmq trace topic 'sensors/#' -C 1\n  foxmq trace client pump-7 --payload text",
 		Args:      arguments(2, 2),
@@ -72,7 +72,7 @@ func (o *traceOptions) spec(kind, value string) (*trace.Spec, error) {
 	return s, s.Check()
 }
 
-// tracing is a run of foxmq trace.
+// tracing holds the state of one run of foxmq trace.
 type tracing struct {
 	cmd  *cobra.Command
 	node *adminClient
@@ -80,10 +80,10 @@ type tracing struct {
 	json bool
 
 	seen, printed map[string]int // by message ID: how many steps were seen and printed
-	silent        map[int]bool   // the nodes that were reported as missing
+	silent        map[int]bool   // the nodes for which a warning about missing steps was already printed
 }
 
-// run starts the trace, follows it and deletes it. An interruption cancels no request, so that no trace is left behind.
+// run starts the trace, follows it and deletes it. Ctrl-C does not cancel requests in progress, so that the trace is always deleted.
 func (t *tracing) run() error {
 	interrupted, stop := interruptible(t.cmd.Context())
 	defer stop()
@@ -100,8 +100,8 @@ func (t *tracing) run() error {
 	return cmp.Or(err, deleteErr)
 }
 
-// show prints the traced messages that have no new steps since the previous call, or all of them if the parameter "last" is true. A message
-// that gets more steps later is printed again.
+// show prints the traced messages that got no new steps since the previous call, and so are probably complete. If "last" is true it prints
+// the incomplete ones too. A message that gets more steps later is printed again.
 func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
 	var log trace.Log
 	answer, err := t.node.ask(ctx, http.MethodGet, "/v1/traces/"+t.spec.Name, nil)
@@ -167,13 +167,13 @@ func printSteps(w io.Writer, m *trace.Message) error {
 	return err
 }
 
-// phases names the phase that each kind of step ends.
+// phases maps a kind of step to the name of the phase that ends with that step.
 var phases = map[trace.Kind]string{
 	trace.Pooled: "checks", trace.Packed: "pool", trace.Sent: "log", trace.Stored: "log", trace.Arrived: "network",
 	trace.Decided: "consensus", trace.Applied: "backlog", trace.Written: "delivery",
 }
 
-// timeSpent splits the time until a message was written to its last receiver into phases, or says that it has reached none.
+// timeSpent returns a line that splits a message's time until its last delivery into phases, or that says why it was not delivered.
 func timeSpent(steps []trace.Step) string {
 	last := len(steps) - 1
 	for last >= 0 && steps[last].Kind != trace.Written {

@@ -28,13 +28,13 @@ func newUserAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add [USERNAME] [PASSWORD]",
 		Short: "Add a user to users.toml, or to the whole cluster",
-		Long: `Add a user to users.toml, or with --cluster to the whole cluster. What is not given is asked for. A password on the
-command line can be seen by others while the command runs. If standard input is no terminal, the password is its first line.
-Only its hash leaves this machine.
+		Long: `Add a user to users.toml, or with --cluster to the whole cluster. The command prompts for missing arguments. Other users
+can see a password on the command line while the command runs. If standard input is not a terminal, its first line is the
+password. Only the password's hash leaves this machine.
 
-Give devices generated secrets: thousands of these can log in each second, but only about 50 passwords for each processor.
---generate-secret prints the secret of one user. --names-file adds many users, and prints NAME,SECRET for each as CSV; those who
-exist already are left out. A secret is printed only this once.`,
+Give devices generated secrets: a node checks thousands of those per second, but only about 50 passwords per second and processor.
+--generate-secret prints the secret of one user. --names-file adds many users, and prints NAME,SECRET for each as CSV; existing
+users are skipped. A secret cannot be shown again later.`,
 		Args: arguments(0, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if mode != "append" && mode != "truncate" {
@@ -78,8 +78,8 @@ func newUserGenerate() *cobra.Command {
 	return &cobra.Command{
 		Use:   "generate USERNAME [PASSWORD]",
 		Short: "Print the record of a user for users.toml",
-		Long: `Print the record of a user for users.toml. Without PASSWORD it is asked for; if standard input is no terminal,
-it is the first line there.`,
+		Long: `Print the record of a user for users.toml. Without PASSWORD, the command prompts for it or, if standard input is not a
+terminal, reads it from the first line.`,
 		Args: arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name, password, err := credentials(newConsole(cmd), args, users.CheckNewName)
@@ -111,13 +111,13 @@ func hintOnExisting(err error, path string) error {
 	return err
 }
 
-// maxAnswer bounds a line of standard input: the longest name or password that MQTT allows, and the end of the line.
+// maxAnswer limits a line of standard input to the longest name or password that MQTT allows, plus the line ending.
 const maxAnswer = 65535 + len("\r\n")
 
 // console prompts on a terminal. Without a terminal it reads lines from standard input.
 type console struct {
 	lines  *bufio.Reader
-	out    io.Writer              // for prompts, and for a password that we made
+	out    io.Writer              // receives the prompts, and a generated password
 	secret func() ([]byte, error) // reads a line without echo; nil if there is no terminal
 }
 
@@ -129,7 +129,7 @@ func newConsole(cmd *cobra.Command) *console {
 	return c
 }
 
-// credentials returns the name and the password from args, and asks for what is not there.
+// credentials returns the user name and the password from args, and prompts for those that are missing.
 func credentials(c *console, args []string, check func(name string) error) (name, password string, err error) {
 	if name, err = c.name(args, check); err == nil {
 		password, err = c.passwordFor(args)
@@ -187,7 +187,7 @@ func (c *console) readError(what string, err error) error {
 		"use a terminal (docker run -it, kubectl exec -it), pipe the %s in (docker run -i), or give it as an argument", what)
 }
 
-// password asks for a password twice. An empty answer generates one, which is printed only this once.
+// password prompts for a password twice. After an empty answer it generates a password and prints it.
 func (c *console) password() (string, error) {
 	if c.secret == nil {
 		password, err := c.line("password")

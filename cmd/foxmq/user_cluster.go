@@ -18,17 +18,17 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// clusterFlags are valid only with --cluster.
+// clusterFlags lists the flags that are valid only with --cluster.
 var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash"}
 
-// orCluster adds --cluster to a command that edits users.toml. With that flag the command calls the function "ask" instead, and rejects the
-// flags named in fileFlags.
+// orCluster adds --cluster to a command that edits users.toml. With that flag the command calls the function "ask" instead of its own RunE,
+// and rejects the flags named in fileFlags.
 func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Command {
 	edit := cmd.RunE
 	newAdminCommand(cmd, ask)
 	send := cmd.RunE
 	cluster := false
-	cmd.Flags().BoolVar(&cluster, "cluster", false, "the users of the whole cluster: ask a running node, and use no file")
+	cmd.Flags().BoolVar(&cluster, "cluster", false, "act on the users that the cluster stores, through a running node, instead of on users.toml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		do, useless, how := edit, clusterFlags, "without"
 		if cluster {
@@ -68,7 +68,7 @@ func changeClusterPassword(hash *string) adminFunc {
 
 // hashFlag adds --hash, for an operator who has only the hash of a password.
 func hashFlag(cmd *cobra.Command, hash *string) {
-	cmd.Flags().StringVar(hash, "hash", "", "with --cluster, `HASH` of the password, as other programs made it: bcrypt, PBKDF2, Mosquitto's")
+	cmd.Flags().StringVar(hash, "hash", "", "with --cluster, an existing `HASH` to use instead of a password: bcrypt, PBKDF2 or Mosquitto's format")
 }
 
 // nameAndHash returns the user name from args and a password hash. It returns the argument "hash" if that is not empty. Otherwise it hashes
@@ -102,7 +102,7 @@ const usersPath = "/v1/users"
 
 func userPath(name string) string { return usersPath + "/" + pathSegment(name) }
 
-// sendUser sends a change of a user, and prints the user's permissions after it.
+// sendUser sends a request that adds or changes a user, and prints the user's resulting permissions. The verb in done starts the line.
 func sendUser(cmd *cobra.Command, node *adminClient, method, path string, body any, done string) error {
 	var u admin.User
 	if err := node.call(cmd.Context(), method, path, body, &u); err != nil {
@@ -176,7 +176,7 @@ func newUserImport() *cobra.Command {
 		Use:   "import FILE",
 		Short: "Add the users of a password file to the whole cluster",
 		Long: `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's password_file. Users
-whom the cluster has already stay as they are, so an import can be repeated.`,
+that already exist in the cluster are not changed, so an import can be repeated.`,
 		Args: arguments(1, 1),
 		RunE: func(*cobra.Command, []string) error {
 			return usagef("import adds users to the whole cluster: confirm that with --cluster")

@@ -21,7 +21,7 @@ func newUserList() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "Print the names of the users, and with --cluster what they may do",
+		Short: "Print the names of the users, and with --cluster their permissions",
 		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list, err := users.List(path)
@@ -46,8 +46,8 @@ func newUserRemove() *cobra.Command {
 	return orCluster(usersFile(&cobra.Command{
 		Use:   "remove USERNAME",
 		Short: "Remove a user from users.toml, or from the whole cluster",
-		Long: `Remove a user from users.toml. A running node that reads the file closes the user's connections within a second or
-so. All else in the file stays as it is. With --cluster the user is one of the whole cluster, and all nodes close the
+		Long: `Remove a user from users.toml. A running node that reads the file closes the user's connections within about a second.
+The rest of the file is not changed. With --cluster, remove a user that the cluster stores; all nodes then close the user's
 connections at once.`,
 		Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,10 +66,10 @@ func newUserPasswd() *cobra.Command {
 	cmd := usersFile(&cobra.Command{
 		Use:   "passwd USERNAME [PASSWORD]",
 		Short: "Give a user of users.toml, or of the whole cluster, a new password",
-		Long: `Give a user of users.toml a new password. Without PASSWORD it is asked for; if standard input is no terminal, it is
-the first line there. A running node that reads the file closes the connections that were made with the old password
-within a second or so. All else in the file stays as it is. With --cluster the user is one of the whole cluster, and all
-nodes close these connections at once.`,
+		Long: `Give a user of users.toml a new password. Without PASSWORD, the command prompts for it or, if standard input is not a
+terminal, reads it from the first line. A running node that reads the file closes the connections that used the old password
+within about a second. The rest of the file is not changed. With --cluster, change a user that the cluster stores; all nodes
+then close those connections at once.`,
 		Args: arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := secrets.check(cmd, args); err != nil {
@@ -96,7 +96,7 @@ nodes close these connections at once.`,
 	return orCluster(cmd, secrets.orOnCluster(&hash, changeClusterPassword(&hash)), "file")
 }
 
-// hintOnSpelling adds a hint to the error that a record is written in a form that the command cannot edit.
+// hintOnSpelling adds a hint if err means that a user's record uses a TOML syntax that the command cannot edit.
 func hintOnSpelling(err error, path string) error {
 	if errors.Is(err, users.ErrSpelling) {
 		return hint.With(err, "change it in %s by hand; foxmq user generate prints a record", path)

@@ -17,21 +17,21 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-const permitLong = `Say what a user of the cluster may do. The rules replace the user's older ones. The first that matches decides:
+const permitLong = `Set the permissions of a user of the cluster. The rules replace the user's earlier ones. The first matching rule decides:
 
   foxmq user permit --cluster alice 'deny publish bids/closed' 'all bids/#' 'subscribe users/%u/#'
 
-A rule is publish, subscribe or all, and a topic filter, in which %u and %c stand for the client's user name and id. With
-deny in front it forbids that. What no rule matches is forbidden, unless foxmq.toml says otherwise.
+A rule is publish, subscribe or all, followed by a topic filter, in which %u and %c stand for the client's user name and id. A
+rule that starts with deny forbids the action. An action that matches no rule is forbidden, unless foxmq.toml says otherwise.
 
-The rules of the user * hold for all users without their own; permit without a RULE takes a user's own away. Whoever is
-connected has the new rights at once.`
+The rules of the special user * apply to all users that have no rules of their own. Without a RULE, the command removes the
+user's own rules. Changes apply to connected clients at once.`
 
 func newUserPermit() *cobra.Command {
 	var superuser bool
 	cmd := &cobra.Command{
 		Use:   "permit USERNAME [RULE...]",
-		Short: "Say what a user of the cluster may do",
+		Short: "Set the permissions of a user of the cluster",
 		Long:  permitLong,
 		Args:  arguments(1, 1<<16),
 		RunE: func(*cobra.Command, []string) error {
@@ -121,12 +121,12 @@ func newUserMay() *cobra.Command {
 	var path string
 	cmd := newAdminCommand(&cobra.Command{
 		Use:   "may USERNAME publish|subscribe TOPIC",
-		Short: "Tell whether a user may publish or subscribe, and which rule says so",
-		Long: `Tell whether a user may publish or subscribe, and which rule says so. The exit code is 0 for yes, 1 for no, and 3 if there
-is no answer. USERNAME '' is an anonymous client.
+		Short: "Show whether a user may publish or subscribe, and which rule decides",
+		Long: `Show whether a user may publish or subscribe, and which rule decides. The exit code is 0 for yes, 1 for no, and 3 if the
+command cannot find out. USERNAME '' stands for an anonymous client.
 
-For a user of users.toml, permissions.toml beside it decides. About all others the running node is asked, and
-also about $queue/<name> if the queue's filter matters.`,
+For a user in users.toml, the command reads permissions.toml in the same directory. For other users it asks the running node.
+It also asks the node about a topic $queue/<name> if the answer depends on that queue's topic filter.`,
 		Args: arguments(3, 3),
 	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if args[1] != "publish" && args[1] != "subscribe" {
@@ -161,7 +161,7 @@ also about $queue/<name> if the queue's filter matters.`,
 		return nil
 	})
 	cmd.Flags().Uint8Var(&q.QoS, "qos", 0, "QoS of the publish or subscription")
-	cmd.Flags().BoolVar(&q.Retain, "retain", false, "the publish has the flag RETAIN")
+	cmd.Flags().BoolVar(&q.Retain, "retain", false, "ask about a retained publish")
 	cmd.Flags().StringVar(&q.Client, "client-id", "", "client `id`, for rules with %c")
 	return usersFile(cmd, &path)
 }

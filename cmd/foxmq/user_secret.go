@@ -25,11 +25,11 @@ import (
 // secretFlags holds the flags that generate secrets instead of taking a password.
 type secretFlags struct {
 	generate  bool
-	namesFile string // "": one user, who is named by an argument
+	namesFile string // the file with the names of the users to add; if empty, an argument names one user
 }
 
 func (f *secretFlags) addGenerate(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.generate, "generate-secret", false, "make a random secret, which is quick to check, and print it once; for devices")
+	cmd.Flags().BoolVar(&f.generate, "generate-secret", false, "generate a random password, which nodes can check quickly, and print it once; meant for devices")
 }
 
 // check rejects arguments and flags that conflict with these flags.
@@ -45,8 +45,8 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// orOnCluster returns the function that a command runs with --cluster. With --names-file that function adds many users. Otherwise it calls
-// withHash; with --generate-secret it first stores the hash of a new secret in *hash, and afterwards prints the secret.
+// orOnCluster returns the function that a command runs with --cluster. With --names-file, that function adds many users. Otherwise it calls
+// withHash. With --generate-secret, it stores the hash of a new secret in *hash before that call, and prints the secret after it.
 func (f *secretFlags) orOnCluster(hash *string, withHash adminFunc) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
 		switch err := f.check(cmd, args); {
@@ -66,7 +66,8 @@ func (f *secretFlags) orOnCluster(hash *string, withHash adminFunc) adminFunc {
 	}
 }
 
-// hashFor returns the hash of the user's password, or of a new secret, which the caller prints once the hash is stored.
+// hashFor returns the hash of the user's password. With --generate-secret it returns a new secret and its hash instead; the caller prints
+// the secret once the hash is stored.
 func (f *secretFlags) hashFor(c *console, args []string) (secret, hash string, err error) {
 	if f.generate {
 		secret, hash = users.NewSecret()
@@ -141,8 +142,8 @@ func printSecrets(out io.Writer, rows ...[]string) error {
 	return nil
 }
 
-// addDevicesToFile prints the secrets before it writes their hashes, so that a full disk or a closed pipe leaves no users whose
-// secrets nobody has.
+// addDevicesToFile adds a user with a new secret for each name in namesFile. It prints the secrets before it writes their hashes, so that a
+// failure to print, as with a closed pipe, leaves no users whose secrets nobody knows.
 func addDevicesToFile(cmd *cobra.Command, namesFile, path string, truncate bool) error {
 	names, err := readNames(cmd, namesFile)
 	if err != nil {

@@ -53,19 +53,19 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	var o options
 	flags := flag.NewFlagSet("simulate", flag.ContinueOnError)
 	flags.Uint64Var(&o.seed, "seed", 1, "the seed to run, or the first of -seeds")
-	flags.IntVar(&o.seeds, "seeds", 0, "run so many seeds, and list what they broke")
-	flags.Float64Var(&o.minutes, "minutes", 0, "run all kinds of scenario in turn for so long, and list what they broke")
+	flags.IntVar(&o.seeds, "seeds", 0, "run this many seeds, and list the failures")
+	flags.Float64Var(&o.minutes, "minutes", 0, "run all kinds of scenario in turn for this many minutes, and list the failures")
 	flags.StringVar(&o.kind, "kind", "", "only scenarios of this kind")
-	flags.IntVar(&o.members, "members", 0, "of each cluster, instead of what the seed says")
-	flags.StringVar(&o.replay, "replay", "", "the scenario to run, as a failure printed it")
+	flags.IntVar(&o.members, "members", 0, "number of members in each cluster (default: chosen by the seed)")
+	flags.StringVar(&o.replay, "replay", "", "the scenario to run, as printed in a failure report")
 	flags.IntVar(&o.workers, "workers", runtime.NumCPU(), "how many clusters run at once")
-	flags.StringVar(&o.out, "out", "", "file for the table of a soak, in Markdown")
-	flags.BoolVar(&o.watch, "watch", false, "tell what happens, step by step")
-	flags.IntVar(&o.from, "from", 0, "the first step to tell")
-	flags.IntVar(&o.to, "to", math.MaxInt, "the last step to tell")
-	flags.StringVar(&o.svg, "svg", "", "file for a picture of the graph as one node has it")
-	flags.IntVar(&o.node, "node", -1, "that node; the last one if not set")
-	flags.StringVar(&o.rounds, "rounds", "1..8", "what the picture shows")
+	flags.StringVar(&o.out, "out", "", "file for the Markdown table of results of -seeds or -minutes")
+	flags.BoolVar(&o.watch, "watch", false, "print each step of the run")
+	flags.IntVar(&o.from, "from", 0, "the first step that -watch prints")
+	flags.IntVar(&o.to, "to", math.MaxInt, "the last step that -watch prints")
+	flags.StringVar(&o.svg, "svg", "", "file for an SVG picture of one node's hashgraph")
+	flags.IntVar(&o.node, "node", -1, "the node whose hashgraph -svg draws (default: the last running one)")
+	flags.StringVar(&o.rounds, "rounds", "1..8", "the range of rounds that -svg draws")
 	flags.SetOutput(out)
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -124,7 +124,7 @@ func (o *options) single(s sim.Scenario, out io.Writer) error {
 	return nil
 }
 
-// draw writes the picture.
+// draw writes the picture that -svg asks for.
 func (o *options) draw(w *sim.World, s sim.Scenario) error {
 	var from, to int64
 	if _, err := fmt.Sscanf(o.rounds, "%d..%d", &from, &to); err != nil {
@@ -136,7 +136,7 @@ func (o *options) draw(w *sim.World, s sim.Scenario) error {
 	}
 	events := w.Events(node)
 	if events == nil {
-		return errors.New("that node is not a correct one, or has taken in nothing")
+		return errors.New("the node for -svg is faulty in this scenario, or has no events")
 	}
 	svg := picture.SVG(events, consensus.Config{Members: s.Members, Mutation: s.Mutation}, from, to)
 	return os.WriteFile(o.svg, []byte(svg), 0o644)

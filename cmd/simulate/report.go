@@ -10,14 +10,14 @@ import (
 	"github.com/foxmq/foxmq/internal/sim"
 )
 
-// row has the statistics of all runs of one kind.
+// row holds the statistics of all runs of one kind of scenario.
 type row struct {
-	runs, small int
+	runs, small int // small counts the runs with at most smallMembers members
 	rounds      uint64
 	events      int
 	virtual     time.Duration
 	took        time.Duration // wall time, including any wait for a processor
-	decided     []int         // number of rounds, by how many rounds later their election ended
+	decided     []int         // decided[d] is the number of rounds whose election ended d rounds later
 	failures    int
 }
 
@@ -37,7 +37,7 @@ func (r *row) add(o *row) {
 	}
 }
 
-// note adds a run to the table. It simplifies the scenarios of the first few failures of each kind and invariant.
+// note adds a run to the table. For the first few failures of each kind and invariant, it also shrinks the scenario to a simpler one.
 func (s *soak) note(sc sim.Scenario, r sim.Result, f *sim.Failure, took time.Duration) {
 	one := row{
 		runs: 1, rounds: r.Rounds, events: r.Events, virtual: r.Elapsed, took: took, decided: r.Decided,
@@ -86,7 +86,7 @@ func (s *soak) table() string {
 		s.rows[kind].line(&b, kind, busy)
 	}
 	all.line(&b, "all", busy)
-	fmt.Fprintf(&b, "\n%v on %d cores, in which a worker had a core %.0f %% of its time. Rounds decided, by how many rounds above the last vote needed stood:",
+	fmt.Fprintf(&b, "\n%v on %d cores, in which a worker had a core %.0f %% of its time. Rounds decided, by how many rounds later their election ended:",
 		time.Since(s.start).Round(time.Second), s.workers, 100*busy)
 	for d, n := range all.decided {
 		if n > 0 {

@@ -14,13 +14,13 @@ import (
 const (
 	// smallMembers is the largest cluster size that counts as small. With -minutes, nine in ten runs are small.
 	smallMembers = 7
-	// traceEvery is the interval, in runs, at which a run is repeated to check that both runs take the same steps.
+	// traceEvery means that one run in this many is repeated, to check that both runs take the same steps.
 	traceEvery = 50
 	// shrinkEach is how many failures of one kind and invariant are simplified with sim.Shrink.
 	shrinkEach = 2
 	// progressEvery is the interval between two progress lines.
 	progressEvery = 30 * time.Second
-	// drawTries bounds how many seeds are skipped to find a small cluster.
+	// drawTries limits how many seeds are skipped to find a scenario with a small cluster.
 	drawTries = 50
 )
 
@@ -31,7 +31,7 @@ type soak struct {
 	start time.Time
 
 	mu       sync.Mutex
-	kinds    []string          // used in rotation; empty if the seed determines the kind
+	kinds    []string          // the kinds of scenario to run in rotation; empty if the seed determines the kind
 	used     map[string]uint64 // number of seeds used, by kind
 	jobs     int
 	large    int // jobs with more than smallMembers members
@@ -145,11 +145,11 @@ func (s *soak) work(ctx context.Context) error {
 	return nil
 }
 
-// again runs a scenario a second time and checks that both runs have the same hash.
+// again runs a scenario a second time, and checks that both runs take the same steps by comparing their trace hashes.
 func again(s sim.Scenario, first sim.Result) *sim.Failure {
 	second, f := sim.Try(s)
 	if f == nil && second.Trace != first.Trace {
-		f = &sim.Failure{Invariant: sim.OneTrace, Detail: "two runs of it have two traces"}
+		f = &sim.Failure{Invariant: sim.OneTrace, Detail: "two runs of the scenario took different steps"}
 	}
 	return f
 }

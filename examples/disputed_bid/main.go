@@ -1,5 +1,5 @@
-// Two bidders on different nodes both claim to have been first. An arbiter settles it from their receipts and the address book
-// alone, after the cluster has stopped.
+// Two bidders on different nodes both claim to have bid first. After the cluster has stopped, an arbiter decides the dispute from only
+// their receipts and the address book.
 package main
 
 import (
@@ -53,7 +53,7 @@ func auction(dir string, bids ...string) [][]byte {
 	return receipts
 }
 
-// awaitReceipts waits until messages get receipts. In a new cluster that begins a moment after all nodes have met.
+// awaitReceipts waits until the cluster issues receipts. A new cluster starts to do so shortly after all nodes have connected.
 func awaitReceipts(ctx context.Context, c *foxmq.Client) {
 	for begun := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		_, err := c.Receipt(ctx, must(c.Publish(ctx, foxmq.Message{Topic: "auction/hello"})))
@@ -64,7 +64,7 @@ func awaitReceipts(ctx context.Context, c *foxmq.Client) {
 	}
 }
 
-// findWinner names the earliest bid on the lot that has a valid receipt.
+// findWinner prints the earliest bid on the auction lot that has a valid receipt.
 func findWinner(book []byte, receipts [][]byte) {
 	var first *foxmq.Receipt
 	for _, encoded := range receipts {

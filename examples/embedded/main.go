@@ -1,4 +1,4 @@
-// Four nodes in one process: programs on all of them see all bids in one order.
+// This example runs four nodes in one process. The clients of all nodes see all bids in the same order.
 package main
 
 import (

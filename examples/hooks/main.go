@@ -1,4 +1,4 @@
-// A broker with a rule of its own: nobody bids less than 10. It listens on port 1883, or on the address that it is given.
+// This example is a broker whose publish hook refuses bids below 10. It listens on 127.0.0.1:1883, or on the address in its argument.
 package main
 
 import (

@@ -47,7 +47,7 @@ func (b *Book) Keys() []*ecdsa.PublicKey {
 	return keys
 }
 
-// Find returns the index of the member with the key.
+// Find returns the index of the member that has the given key.
 func (b *Book) Find(key *ecdsa.PublicKey) (index int, ok bool) {
 	for i, m := range b.Members {
 		if m.Key.Equal(key) {
@@ -57,7 +57,7 @@ func (b *Book) Find(key *ecdsa.PublicKey) (index int, ok bool) {
 	return 0, false
 }
 
-// memberError is an error about one member. Its field is "key" or "addr".
+// memberError is an error about one member. Its field names the wrong TOML key: "key", "addr" or "node".
 type memberError struct {
 	index int
 	field string
@@ -159,8 +159,8 @@ func checkHostName(host string) error {
 }
 
 var (
-	errEverywhere = errors.New("the address means all those of a machine; name the one by which the other nodes reach this one")
-	errLoopback   = errors.New("only the machine itself reaches this address; name the one by which the other nodes do")
+	errEverywhere = errors.New("this is a wildcard address; use the address at which the other nodes reach this node")
+	errLoopback   = errors.New("this is a loopback address; use the address at which the other nodes reach this node")
 )
 
 // Unreachable returns an error for each member whose address the other members cannot reach. The function lookup must fail for a host

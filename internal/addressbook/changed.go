@@ -9,16 +9,16 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Later holds the additional content of a book once the cluster's members have changed. It tells a node that has only the book and
-// its key which cluster to join, so that the node does not found a new one.
+// Later holds the extra content that an address book has once the cluster's members have changed. It tells a node that has only the book
+// and its own key which cluster to join, so that the node does not create a new cluster.
 type Later struct {
 	Founding *Book  // the book that the cluster was created with, which identifies it
 	List     uint64 // sequence number of this list of members
-	Proposed bool   // the book was written before the cluster had decided on the list
+	Proposed bool   // the book was written while this list was only proposed, before the cluster had accepted it
 	Numbers  []int  // member numbers, in the order of the book
 }
 
-// Origin returns the book that the cluster was created with (the founding book). A book whose field Later is nil is taken to be that book.
+// Origin returns the book that the cluster was created with (the founding book). If b.Later is nil, that is b itself.
 func (b *Book) Origin() *Book {
 	if b.Later != nil {
 		return b.Later.Founding

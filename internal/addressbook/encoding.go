@@ -15,9 +15,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// A cluster is identified by the hash of the book that it was created with (the founding book), and its members by their keys and their
-// indexes in that book. Later books may have other addresses and another order; Relocate gives the members of the founding book their later
-// addresses.
+// A cluster is identified by the hash of the book that it was created with (the founding book). Its members are identified by their keys
+// and their indexes in that book. An edited book may list the same keys with other addresses and in another order; Relocate applies those
+// addresses to the founding book.
 
 // hashLabel begins the canonical encoding of a book. It changes whenever the rest of the format does.
 const hashLabel = "foxmq address book 1\n"
@@ -42,7 +42,7 @@ func (b *Book) Encode() []byte {
 // errEncoding is returned for bytes that are not a canonical encoding.
 var errEncoding = errors.New("malformed address book")
 
-// Decode accepts only what Encode returns, so the hash of the decoded book is the SHA-256 of b.
+// Decode parses a canonical encoding. It accepts only bytes that Encode would return, so the book's Hash is the SHA-256 of b.
 func Decode(b []byte) (*Book, error) {
 	d := codec.NewDecoder(b, errEncoding)
 	d.Fixed(len(hashLabel)) // skip the label; the comparison with Encode below checks it
@@ -61,8 +61,8 @@ func Decode(b []byte) (*Book, error) {
 	return book, nil
 }
 
-// Relocate returns the members of a founding book, in its order, at the addresses of another book. It returns a
-// *KeysError if the two have different keys.
+// Relocate returns a copy of the founding book b in which each member has its address from the book "to". It returns a *KeysError if the
+// two books have different keys.
 func (b *Book) Relocate(to *Book) (*Book, error) {
 	moved := &Book{Members: make([]Member, len(b.Members))}
 	differ := &KeysError{}
@@ -85,7 +85,7 @@ func (b *Book) Relocate(to *Book) (*Book, error) {
 	return moved, nil
 }
 
-// KeysError means that a book has other members than the cluster.
+// KeysError means that the members in an address book differ from the cluster's members.
 type KeysError struct {
 	Missing []*ecdsa.PublicKey // in the cluster, but not in the book
 	Added   []*ecdsa.PublicKey // in the book, but not in the cluster
@@ -102,7 +102,7 @@ func (e *KeysError) Error() string {
 	return "the address book has other keys than the cluster: it " + strings.Join(parts, " and ")
 }
 
-// maxNamed limits the keys that an error names.
+// maxNamed limits how many keys an error lists.
 const maxNamed = 4
 
 func fingerprints(keys []*ecdsa.PublicKey) string {

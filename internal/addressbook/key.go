@@ -55,7 +55,7 @@ func ParseKeyHex(s string) (*ecdsa.PrivateKey, error) {
 	return parseKeyDER(der)
 }
 
-// parseKeyPEM returns the first private key; openssl ecparam writes a block EC PARAMETERS before it.
+// parseKeyPEM returns the first private key in data. It skips other blocks, such as the EC PARAMETERS that openssl ecparam writes first.
 func parseKeyPEM(data []byte) (*ecdsa.PrivateKey, error) {
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "EC PRIVATE KEY" || block.Type == "PRIVATE KEY" {

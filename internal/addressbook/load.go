@@ -60,7 +60,7 @@ func Parse(path string, data []byte) (*Book, error) {
 	return b, nil
 }
 
-// locate adds the file and line of the member's field, or of the member if that field is missing.
+// locate adds the file name to an error. For a *memberError it also adds the line of the field, or of the member if the field is missing.
 func locate(path string, data []byte, err error) error {
 	line := 0
 	if m, ok := errors.AsType[*memberError](err); ok {

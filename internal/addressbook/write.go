@@ -48,7 +48,7 @@ func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, er
 // IsExist reports whether an error of Write is about an existing file.
 func IsExist(err error) bool { return errors.Is(err, fs.ErrExist) }
 
-// encode returns the files to write. The book comes last, so that it never exists without its keys.
+// encode returns the files to write. The book comes last, so that it never exists on disk without its key files.
 func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) (written []files.File, _ error) {
 	for _, key := range keys {
 		private, err := encodeKey(key)

@@ -12,16 +12,16 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Claim elects one of several clients that want the same persistent session; the others stand by. MQTT alone gives the session to
-// whoever connects last, so two such clients would take it from each other for ever.
+// Claim elects one of several clients that want the same persistent session; the others wait. Plain MQTT gives the session to the client
+// that connects last, so two reconnecting clients would take it from each other forever.
 //
-// A retained message on the claim's topic says whether the session is held or free. A client that wants the session subscribes to
-// the topic and publishes a request there. All clients see the requests in the same order, and the first request after the session
-// has become free wins. The holder's will marks the session as free, however its connection ends.
+// A retained message on the claim's topic shows whether the session is held or free. A client that wants the session subscribes to the
+// topic and publishes a request there. All clients see the requests in the same order, and the first request after the session has become
+// free wins. If the holder's connection is lost, its will message marks the session as free.
 type Claim struct {
 	topic   string
-	holder  string // identifies this client
-	known   bool   // some client has held the session before
+	holder  string // this client's random id in requests and in the retained message
+	known   bool   // some client has held the session before, so a missing session means that messages may be lost
 	backoff pace.Backoff
 	pause   time.Duration // the last pause that backoff has returned
 	// onStandby is called when another client holds the session, or requested it first.
@@ -51,8 +51,8 @@ func (c *Claim) will() *mqtt.Will {
 	return &mqtt.Will{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true, Delay: willDelay}
 }
 
-// hold publishes that this client holds the session, on the session's connection. It has no effect if another connection has taken
-// the session since.
+// hold publishes that this client holds the session. It uses the session's own connection, so the message has no effect if another
+// connection has taken over the session in the meantime.
 func (c *Claim) hold(_ context.Context, conn *Client) error {
 	c.known = true
 	return conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionHeld + c.holder), QoS: 1, Retain: true}, nil)
@@ -76,7 +76,7 @@ func (c *Claim) await(ctx context.Context, link *Link, reached bool) error {
 	}
 }
 
-// backOff pauses after the client has lost its connection, perhaps to another client. It returns false if ctx ends.
+// backOff pauses after a connection that lasted for the time "connected" has ended. It returns false if ctx ends.
 func (c *Claim) backOff(ctx context.Context, takenOver bool, connected time.Duration) bool {
 	if connected > c.pause {
 		c.backoff.Reset()
@@ -89,7 +89,7 @@ func (c *Claim) backOff(ctx context.Context, takenOver bool, connected time.Dura
 	return pace.Sleep(ctx, c.pause+mathrand.N(c.pause))
 }
 
-// watch takes part in the election over one separate connection, until this client wins or the connection fails.
+// watch takes part in the election, until this client wins or the connection fails. It uses a separate connection without the session.
 func (c *Claim) watch(ctx context.Context, link *Link) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -138,17 +138,17 @@ func (c *Claim) watch(ctx context.Context, link *Link) error {
 	return nil
 }
 
-// election is what a client that wants the session has learned from the claim's topic.
+// election holds the state that a client that wants the session has learned from the claim's topic.
 type election struct {
 	claim     *Claim
 	request   func() error
 	requested bool   // this client has received its own request, so any retained message has arrived too
-	state     string // the retained message; "" if there is none
-	first     string // the first client to request the session since that retained message arrived; "" if there is none
+	state     string // the latest "free" or "held by" message; "" if there is none
+	first     string // the first client to request the session since that message arrived; "" if there is none
 	won       bool
 }
 
-// free reports whether nobody else has the session.
+// free reports whether no other client holds the session.
 func (e *election) free() bool {
 	holder, held := strings.CutPrefix(e.state, sessionHeld)
 	return !held || holder == e.claim.holder

@@ -21,15 +21,15 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Options say how to connect. The zero value is a clean MQTT 5 session under an id that the server assigns.
+// Options describe how to connect. The zero value is a clean MQTT 5 session with a client id that the server assigns.
 type Options struct {
 	Version   mqtt.Version // 0 means V5
 	ClientID  string
 	Username  string // if not empty, sent together with Password
 	Password  string
 	KeepAlive uint16 // seconds
-	// Ping keeps the connection alive, and ends it if the server is silent for too long. Without it, a client that sends
-	// nothing else is closed by the server.
+	// Ping makes the client send PINGREQs, and end the connection if the server is silent for too long. Without Ping, the server closes an
+	// idle connection after the keep alive.
 	Ping bool
 	Will *mqtt.Will
 	// Resume continues the session that the server has for the client id, if there is one. SessionExpiry is how many seconds the
@@ -40,7 +40,7 @@ type Options struct {
 	ReceiveMaximum uint16
 	// ManualAck makes the caller acknowledge messages with Ack. Otherwise they are acknowledged when OnMessage returns.
 	ManualAck bool
-	// Positions asks a server in another process to report where in the ordered stream each publish at QoS 1 or 2 was placed.
+	// Positions asks the server for the stream position of each publish at QoS 1 or 2. An in-process connection reports it anyway.
 	Positions bool
 	// OnUnmatched, if set, is called when the server answers a publish with "no matching subscribers" (0x10), before the publish
 	// completes.
@@ -48,7 +48,7 @@ type Options struct {
 	// Inflight limits the publishes at QoS 1 and 2 that wait for their acknowledgement; 0 means 100. The server's Receive Maximum
 	// applies too.
 	Inflight int
-	// OnMessage is called for each message that arrives, at QoS 2 only once. The packet and its payload are valid until it
+	// OnMessage is called for each message that arrives, but not for a duplicate at QoS 2. The packet and its payload are valid until it
 	// returns.
 	OnMessage func(*mqtt.Publish)
 	// OnClose is called with the reason when the connection ends, unless Close or Disconnect has ended it.
@@ -56,10 +56,10 @@ type Options struct {
 
 	// Prepare, if not nil, may change the CONNECT packet before it is sent.
 	Prepare func(*mqtt.Connect)
-	// Goodbye is the DISCONNECT that Disconnect sends.
+	// Goodbye is the DISCONNECT packet that the method Disconnect sends.
 	Goodbye mqtt.Disconnect
 
-	onMessage        func(*Client, *mqtt.Publish) // replaces OnMessage; gets the Client, since it may run before Connect returns
+	onMessage        func(*Client, *mqtt.Publish) // replaces OnMessage; takes the Client because it may run before Connect returns
 	beforeDisconnect func(*Client)                // called before a Link disconnects; may be nil
 }
 
@@ -73,7 +73,7 @@ var errUnreleased = fmt.Errorf("%w before the message was released", ErrClosed)
 type RefusedError struct {
 	Packet mqtt.Type
 	Code   mqtt.ReasonCode
-	Reason string // the server's reason string, if the code alone says too little
+	Reason string // the server's reason string; set only for vague codes, such as "unspecified error"
 	First  uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
 }
 
@@ -99,7 +99,7 @@ type Client struct {
 	version  mqtt.Version
 	conn     net.Conn
 	connack  *mqtt.Connack
-	results  *results // set only for an in-process connection, which reports the results of publishes itself
+	results  *results // set only for an in-process connection, which reports the result of each publish directly, without packets
 	liveness liveness
 	out      output
 	ids      chan uint16   // packet ids that are free
@@ -109,17 +109,17 @@ type Client struct {
 	mu       sync.Mutex
 	err      error               // why the connection is over; guarded by mu
 	inflight map[uint16]*pending // guarded by mu
-	waiting  int                 // publishes that Flush waits for; guarded by mu
+	waiting  int                 // the number of publishes without a result, which Flush waits for; guarded by mu
 	idle     chan struct{}       // closed when waiting falls to 0; nil if nobody waits; guarded by mu
 	received map[uint16]struct{} // QoS 2 messages delivered and not yet released; owned by the reading goroutine
 }
 
 // pending is a packet that was sent and waits for its answer.
 type pending struct {
-	qos           byte // set for a PUBLISH
-	held          bool // PUBREC has arrived
+	qos           byte // the QoS of a PUBLISH; 0 for other packets
+	held          bool // PUBREC has arrived, so the server holds the message
 	done          func(mqtt.Packet, error)
-	ackProperties mqtt.UserProperties // the user properties of PUBACK or PUBREC, with Options.Positions
+	ackProperties mqtt.UserProperties // the user properties of PUBACK or PUBREC; kept only with Options.Positions
 }
 
 // fail tells the waiting caller that no answer will come.
@@ -189,8 +189,8 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	return c, nil
 }
 
-// readBuffer is how much is read at once. In-process connections use the smaller pipeBuffer: their reads need no system call, and
-// a program may have many of them.
+// readBuffer is the size of a connection's read buffer. In-process connections use the smaller pipeBuffer: their reads need no system call,
+// and a program may have many of them.
 const (
 	readBuffer = 64 << 10
 	pipeBuffer = 4 << 10
@@ -252,10 +252,10 @@ func (c *Client) Close() {
 	c.group.Wait()
 }
 
-// Done is closed when the connection is over.
+// Done returns a channel that is closed when the connection has ended.
 func (c *Client) Done() <-chan struct{} { return c.done }
 
-// Err returns why the connection is over, nil if it is not.
+// Err returns why the connection has ended, or nil while it is open.
 func (c *Client) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

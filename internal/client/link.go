@@ -18,13 +18,13 @@ const (
 	// shortestPause and longestPause limit the back-off between attempts to connect.
 	shortestPause = 50 * time.Millisecond
 	longestPause  = 5 * time.Second
-	// connectTimeout is how long the server may take for one attempt.
+	// connectTimeout is how long the server may take to answer CONNECT.
 	connectTimeout = 30 * time.Second
 	// closeTimeout limits the wait for the last packets when a client disconnects.
 	closeTimeout = 5 * time.Second
 )
 
-// Link says how to connect and reconnect to a server.
+// Link describes how to connect and reconnect to a server.
 type Link struct {
 	// Dial opens a connection, possibly to one of several servers. An error that wraps net.ErrClosed means that the server is gone
 	// permanently.
@@ -53,7 +53,7 @@ func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, 
 			return ctx.Err()
 		case isPermanent(err, reached) || l.Retry != nil && !l.Retry(err, reached):
 			return err
-		case time.Since(start) > pause: // the connection lasted for a while
+		case time.Since(start) > pause: // the connection outlasted the pause, so start the back-off over
 			backoff.Reset()
 			pause = backoff.Next()
 		}
@@ -113,9 +113,9 @@ func (c *Client) leave() {
 	c.Disconnect()
 }
 
-// isPermanent reports whether every further attempt would fail in the same way. A client that was accepted once keeps trying after a
-// refusal, since the operator may fix the cause. But it does not take its session back from another client, because the two would then
-// disconnect each other for ever.
+// isPermanent reports whether every further attempt to connect would fail in the same way. A client that was accepted earlier ("reached")
+// keeps trying after a refusal, since the operator may fix the cause. But it does not take its session back from another client, because
+// the two would then disconnect each other forever.
 func isPermanent(err error, reached bool) bool {
 	var refused *RefusedError
 	switch {
@@ -149,7 +149,7 @@ func Fetch(ctx context.Context, link Link, topic string) ([]byte, error) {
 	}
 	c, err := link.connect(ctx, &o)
 	for err != nil && ctx.Err() == nil && !isPermanent(err, false) && link.Retry != nil && link.Retry(err, false) {
-		c, err = link.connect(ctx, &o) // tries the next server
+		c, err = link.connect(ctx, &o) // Link.Dial tries the next server
 	}
 	if err != nil {
 		return nil, err

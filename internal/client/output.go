@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// maxUnwritten is how many bytes may wait to be written before append waits.
+// maxUnwritten is how many bytes may be buffered before output.append blocks.
 const maxUnwritten = 1 << 20
 
 // output collects packets and writes many of them with one call.
@@ -25,7 +25,7 @@ func (o *output) init() {
 	o.finished = make(chan struct{})
 }
 
-// append adds the packet that f appends, and reports whether it did. It waits while too much is unwritten, until ctx ends.
+// append calls f to encode a packet into the buffer, and reports whether it did. It waits while the buffer is full, until ctx ends.
 func (o *output) append(ctx context.Context, f func([]byte) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -48,14 +48,15 @@ func (o *output) wake() {
 	o.change.Broadcast()
 }
 
-// appendNow adds a packet without waiting. The reading goroutine uses it, since it adds at most one answer for each packet read.
+// appendNow adds a packet even if the buffer is full. That is safe for the reading goroutine, which adds at most one answer per packet
+// read.
 func (o *output) appendNow(f func([]byte) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.add(f)
 }
 
-// add adds the packet that f appends, unless the output is finished or closed. The caller holds mu.
+// add calls f to encode a packet into the buffer, unless the output is finished or closed. The caller holds mu.
 func (o *output) add(f func([]byte) []byte) bool {
 	if o.closed || o.last {
 		return false
@@ -67,7 +68,7 @@ func (o *output) add(f func([]byte) []byte) bool {
 	return true
 }
 
-// finish refuses further packets. The channel o.finished is closed when the earlier packets are written.
+// finish makes the output refuse further packets. The channel o.finished is closed once the earlier packets are written.
 func (o *output) finish() {
 	o.mu.Lock()
 	o.last = true

@@ -28,7 +28,7 @@ func (p Position) String() string {
 	return fmt.Sprintf("%d.%d", p.Index, p.Number)
 }
 
-// TakePosition removes the user properties in which a server sends a message's position, and returns that position, or zero.
+// TakePosition removes from f the user properties that carry a message's position. It returns that position, or zero if there is none.
 func TakePosition(f *mqtt.Forwarded) (at Position) {
 	var others mqtt.UserProperties
 	for name, value := range f.UserProperties.All() {
@@ -49,15 +49,15 @@ func TakePosition(f *mqtt.Forwarded) (at Position) {
 }
 
 // ErrNoHistory means that the server has ignored Feed.From.
-var ErrNoHistory = errors.New("the server cannot read messages back; that takes MQTT 5 and a FoxMQ node with --keep-stream")
+var ErrNoHistory = errors.New("the server cannot read messages back; that needs MQTT 5 and a FoxMQ node with --keep-stream")
 
-// progressTopic is the topic on which the server tells a reader of the history how far it has read. Clients cannot publish to it.
+// progressTopic is the topic on which the server reports how far a subscription has advanced in the history. Clients cannot publish to it.
 const progressTopic = "$SYS/progress"
 
-// bookmark is where a Subscriber with Feed.From resumes in a new session.
+// bookmark is the position in the history at which a Subscriber with Feed.From resumes when it subscribes again.
 type bookmark struct {
-	from string // the value for the user property foxmq-from; if empty, the position in the field below is used
-	// The properties of the message that the bookmark refers to. They are decoded only when needed.
+	from string // the value for the user property foxmq-from; if empty, the position in properties is used
+	// The encoded MQTT properties of the message that the bookmark refers to, which carry its position. They are decoded only when needed.
 	properties []byte
 	again      bool // resume with that message itself, not after it
 }
@@ -80,7 +80,7 @@ func (b *bookmark) setAfter(p *mqtt.Publish) {
 	}
 }
 
-// setBefore moves the bookmark back to the first of the messages.
+// setBefore moves the bookmark back, so that reading resumes with the first of the messages that has a position.
 func (b *bookmark) setBefore(messages []*Received) {
 	for _, r := range messages {
 		if hasPosition(&r.Publish) {
@@ -90,12 +90,12 @@ func (b *bookmark) setBefore(messages []*Received) {
 	}
 }
 
-// addStart adds the user properties that say where a SUBSCRIBE begins.
+// addStart adds to a SUBSCRIBE's user properties those that tell the server where in the history to start.
 func (s *Subscriber) addStart(all mqtt.UserProperties) mqtt.UserProperties {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.next
-	if s.persistent && !s.granted { // messages so far came from the session's older filters, so ignore their positions
+	if s.persistent && !s.granted { // any messages so far matched filters that the session had earlier, so ignore their positions
 		b = bookmark{from: s.feed.From}
 	}
 	f, _ := mqtt.ParseForward(b.properties) // cannot fail: the packet decoder has checked the properties
@@ -104,7 +104,7 @@ func (s *Subscriber) addStart(all mqtt.UserProperties) mqtt.UserProperties {
 		at.Number++
 	}
 	all = all.Add("foxmq-from", cmp.Or(b.from, at.String())).Add("foxmq-progress", "1")
-	if !at.Time.IsZero() { // lets the server notice that indexes were reused after a restore
+	if !at.Time.IsZero() { // with the time, the server can detect that the index means another message after a restore from backup
 		all = all.Add("foxmq-time", at.Time.Format(time.RFC3339Nano))
 	}
 	return all

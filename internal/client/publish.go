@@ -44,9 +44,9 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 // Submit publishes a packet, and blocks until it is queued for writing or ctx ends. If Submit returns nil, the callback done is called
 // exactly once, with the message's stream position if the server reports it. The callback may be nil.
 //
-// An in-process connection reports results even after it has ended. On such a connection, the callback is called when the message is
-// ordered or refused, also at QoS 0. If no result comes, Abandon calls it. For a direct message ($to/<client id>) whose recipient does not
-// exist, it gets errNoRecipient and the position.
+// On an in-process connection, the callback is called when the message is ordered or refused, even at QoS 0 and even after the connection
+// has ended. If no result ever comes, Abandon calls the callback. For a direct message ($to/<client id>) whose recipient does not exist,
+// the callback gets errNoRecipient and the position.
 func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Position, error)) error {
 	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.version) > int(most) {
 		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge} // the server would close the connection
@@ -184,7 +184,7 @@ func (c *Client) Flush(ctx context.Context) error {
 	}
 }
 
-// noteAck handles the details of a PUBACK or PUBREC: the code "no matching subscribers", and the message's position.
+// noteAck calls OnUnmatched if a PUBACK or PUBREC has the code "no matching subscribers", and saves its properties for the position.
 func (c *Client) noteAck(ack *mqtt.Ack) {
 	if ack.Code == mqtt.NoMatchingSubscribers && c.options.OnUnmatched != nil {
 		c.options.OnUnmatched()
@@ -227,7 +227,7 @@ func (o *results) push(done func(Position, error)) {
 	o.queue = append(o.queue, done)
 }
 
-// next passes a result to the oldest publish.
+// next passes a result to the callback of the oldest publish that has none yet.
 func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
 	o.mu.Lock()
 	if o.done == len(o.queue) {
@@ -250,7 +250,7 @@ func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at tim
 	}
 }
 
-// Abandon ends the publishes that have no result yet with ErrClosed. Call it after the connection has ended.
+// Abandon fails the publishes of an in-process connection that have no result yet with ErrClosed. Call it after the connection has ended.
 func (c *Client) Abandon() {
 	if c.results == nil {
 		return

@@ -15,9 +15,9 @@ var ErrUncertain = errors.New("the connection ended before the message was ackno
 // maxTries limits how often a message is sent. If this many connections end while it is in flight, the message may be the cause.
 const maxTries = 10
 
-// Publisher publishes messages and reconnects as needed. After a lost connection it resends an unacknowledged message if it is at
-// QoS 1, or at QoS 2 in a persistent session, or if the server said that it did not accept it. Other unacknowledged messages end
-// with ErrUncertain.
+// Publisher publishes messages and reconnects as needed. After a lost connection it resends an unacknowledged message if the message is at
+// QoS 1, or at QoS 2 in a persistent session, or if the server reported that it did not accept the message. Other unacknowledged messages
+// fail with ErrUncertain.
 type Publisher struct {
 	link       Link
 	persistent bool
@@ -33,17 +33,17 @@ type Publisher struct {
 
 	locals locals // subscriptions on the publisher's own connection
 
-	count uint64  // the number of messages so far; guarded by the channel p.sending
+	count uint64  // the number of messages so far; guarded by holding sending
 	last  *Client // the latest connection; owned by the goroutine that reconnects
 }
 
-// Sent is a message that a Publisher has accepted, and its result.
+// Sent holds a message that a Publisher has accepted and, later, the message's result.
 type Sent struct {
 	publisher *Publisher
 	packet    mqtt.Publish
-	number    uint64
+	number    uint64 // the message's sequence number in its Publisher, to resend in order
 	tries     int
-	open      bool          // the connection was lost, and the server's session may still hold the packet id
+	open      bool          // at QoS 2: the connection was lost, and the server's session may still hold the packet id
 	held      bool          // the message's PUBREC has arrived
 	done      chan struct{} // closed when position and err are set
 	absent    bool          // the message's recipient does not exist; see NoRecipient
@@ -126,7 +126,7 @@ func (p *Publisher) Close() {
 	<-p.over
 }
 
-// Done is closed when the message has its result.
+// Done returns a channel that is closed when the message has its result.
 func (s *Sent) Done() <-chan struct{} { return s.done }
 
 // Result returns the message's position, or a *RefusedError or ErrUncertain. Call it after Done is closed.
@@ -177,8 +177,8 @@ func (p *Publisher) connection(ctx context.Context) (*Client, error) {
 	}
 }
 
-// begin sets up a new connection, and resends the previous connection's unfinished messages before any new ones. By now the server has
-// ended all earlier connections with this client id, so their messages that are not ordered yet never will be.
+// begin sets up a new connection, and resends the previous connection's unfinished messages before any new ones. The server has by now
+// ended all earlier connections with this client id, so a message from them that is not ordered yet never will be.
 func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	if p.last != nil {
 		p.last.Abandon()
@@ -303,8 +303,8 @@ func (c *Client) reserve(lost []*Sent) {
 	}
 }
 
-// resume resends an unfinished message at QoS 2, or only its PUBREL. It returns ErrUncertain if the session is gone, or if the packet id is
-// above the new connection's in-flight limit, which is the highest id that its publishes use.
+// resume resends an unfinished message at QoS 2, or only its PUBREL. It returns ErrUncertain if the session is gone, or if the new
+// connection cannot use the message's packet id: a connection uses only the ids up to its in-flight limit.
 func (c *Client) resume(ctx context.Context, s *Sent) error {
 	if !c.connack.SessionPresent || int(s.packet.PacketID) > cap(c.ids) {
 		return ErrUncertain

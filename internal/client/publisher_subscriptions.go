@@ -12,7 +12,7 @@ import (
 )
 
 // ErrFilterTaken is returned by Publisher.Subscribe if one of the publisher's subscriptions already has the filter.
-var ErrFilterTaken = errors.New("the client has a subscription to the same filter that leaves out its own messages")
+var ErrFilterTaken = errors.New("the client already has a NoLocal subscription to this filter")
 
 // maxLocal and maxLocalBytes limit the queue of a subscription on a Publisher's connection, in messages and in bytes.
 const (
@@ -20,9 +20,9 @@ const (
 	maxLocalBytes = 32 << 20
 )
 
-// locals are the subscriptions on a Publisher's connection. They exist for MQTT's No Local option, which only works if one client both
-// publishes and subscribes. The publisher's acknowledgements must not wait behind a slow receiver, so messages are dropped when a
-// subscription's queue is full, and the next message has Gap set.
+// locals holds the subscriptions on a Publisher's connection. They exist for MQTT's No Local option, which only works if one connection
+// both publishes and subscribes. A slow receiver must not block the connection and delay the publisher's acknowledgements, so messages are
+// dropped when a subscription's queue is full, and the next message has Gap set.
 type locals struct {
 	lock chan struct{} // capacity 1: held while subscribing or unsubscribing
 

@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// read handles what the server sends until the connection ends, and returns why it did.
+// read handles the server's packets until the connection ends, and returns the reason for the end.
 func (c *Client) read(r *bufio.Reader) error {
 	in := mqtt.NewReader(r, c.version, math.MaxInt).Lenient()
 	for {
@@ -124,7 +124,7 @@ func (l *liveness) begin() {
 
 func (l *liveness) end() { l.busy.Store(false) }
 
-// interval returns the keep-alive interval, the server's if it has set one; 0 means none.
+// interval returns the keep-alive interval: the server's if the CONNACK has one, or else the client's. 0 means none.
 func (c *Client) interval() time.Duration {
 	seconds := c.options.KeepAlive
 	if c.connack.HasServerKeepAlive {

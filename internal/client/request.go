@@ -96,7 +96,7 @@ func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	return nil
 }
 
-// refusal returns the error for a reason code. It includes the server's reason string if the code alone says too little.
+// refusal returns the error for a reason code. For vague codes, such as "unspecified error", it includes the server's reason string.
 func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqtt.UserProperties) *RefusedError {
 	e := &RefusedError{Packet: packet, Code: code}
 	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid {

@@ -4,12 +4,12 @@
 //
 //	short    the flag's one-letter form
 //	default  the default value
-//	zero     the value for a program that leaves the field zero, if it differs from the default
+//	zero     the value used if a Go program leaves the field zero, where that differs from the default
 //	from, to the bounds of a number, a size or a time
-//	is       the kind of text, which selects its parser in kinds
+//	is       the kind of value, such as "host:port"; it is shown in the help and selects a parser in the map kinds
 //	of       the allowed values, separated by commas
 //	like     a sample value for the example foxmq.toml, if there is no default
-//	live     the setting can change while the node runs; that affects "all" connections or "new" ones
+//	live     the setting can change while the node runs; the value says whether a change affects "all" connections or "new" ones
 //	help     the flag's help text
 //
 // The zero value of a field means its default. To get the value 0 where the default is not 0, a program sets the field to Off.
@@ -40,10 +40,10 @@ const (
 // SourcesKey is the key of the tables in SettingsFile that describe user sources. This package skips them; users/sources reads them.
 const SourcesKey = "source"
 
-// Off stands for the number, size or time 0 in a field whose zero value means a default other than 0.
+// Off is stored in place of the number, size or time 0 in a field whose default is not 0, because a zero field selects the default.
 const Off = -1
 
-// Bind gives each setting of the struct *into its default. It adds a flag for each named setting, or for all if no
+// Bind fills the struct that into points to with the settings' defaults. It adds a flag for each named setting, or for all settings if no
 // names are given.
 func Bind(flags *pflag.FlagSet, into any, names ...string) {
 	flags.SortFlags = false
@@ -68,7 +68,7 @@ func Resolve(settings any) error {
 				def = f.tag.Get("default")
 			}
 			f.reset(def)
-		} else if _, err := f.parse(f.String()); err != nil { // a program's values have not been checked yet
+		} else if _, err := f.parse(f.String()); err != nil { // check a value that a Go program has set directly
 			return fmt.Errorf("%s: %w", f.field, err)
 		}
 		if f.isOff() {
@@ -78,7 +78,7 @@ func Resolve(settings any) error {
 	return nil
 }
 
-// fields returns the settings of a struct, in its order.
+// fields returns the settings of a struct, in the order of their declaration.
 func fields(of any) (all []*field) {
 	v := reflect.ValueOf(of).Elem()
 	for i := range v.NumField() {
@@ -109,8 +109,8 @@ func ListLive(settings, started any) map[string]Live {
 	return all
 }
 
-// ChangeLive changes live settings of a resolved struct, and reports every one that it cannot change. Errors never quote a value,
-// which may be a secret.
+// ChangeLive changes live settings in a struct that Resolve has completed. It returns an error for every setting that it cannot change.
+// Errors never quote a value, which may be a secret.
 func ChangeLive(settings any, values map[string]string) error {
 	var errs []error
 	all := fields(settings)

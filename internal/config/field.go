@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// field is a setting as a flag. It implements pflag.Value.
+// field is one setting, and serves as the value of its flag. It implements pflag.Value.
 type field struct {
 	value reflect.Value
 	field string // the Go name of the field
@@ -28,7 +28,7 @@ func (f *field) Set(s string) error {
 	return nil
 }
 
-// reset sets the field to the value that one of its struct tags gives, such as the default. An empty text means the zero value.
+// reset sets the field to s, which is the text of a struct tag such as "default". An empty text means the zero value.
 func (f *field) reset(s string) {
 	f.value.SetZero()
 	if s == "" {

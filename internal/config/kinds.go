@@ -38,7 +38,7 @@ func parseAddr(s string) (any, error) {
 	return s, nil
 }
 
-// parseName reads a name or an address that clients reach this node by.
+// parseName reads a host name or an IP address by which clients reach this node.
 func parseName(s string) (any, error) {
 	if s == "" || len(s) > 253 || strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' }) {
 		return "", errors.New("want a host name or an IP address")
@@ -82,7 +82,7 @@ func parseNetwork(s string) (netip.Prefix, error) {
 	return p.Masked(), nil
 }
 
-// parseOrigins reads web sites as browsers name them [RFC 6454, section 6.2]: scheme, host and port, and nothing more.
+// parseOrigins reads a list of web origins [RFC 6454, section 6.2]. Each has only a scheme, a host and an optional port.
 func parseOrigins(s string) (any, error) {
 	all := splitList(s)
 	for _, part := range all {

@@ -18,8 +18,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// envNames returns the variables that set a flag; the first that is set wins. FOXMQ_LOG is the log level, like RUST_LOG, so the flag
-// --log, which is the format, needs another name.
+// envNames returns the environment variables for a flag; the first one that is set wins. FOXMQ_LOG is already used for the log level, like
+// RUST_LOG, so the variable for --log, which sets the log format, has another name.
 func envNames(flag string) []string {
 	switch flag {
 	case "log":
@@ -68,7 +68,7 @@ func set(flags *pflag.FlagSet, name, value string) error {
 	return err
 }
 
-// cause returns what is wrong with a flag's value. Pflag checks booleans itself, so their message is replaced here.
+// cause returns the reason why a flag's value is invalid. The pflag library checks booleans itself, so its message is replaced here.
 func cause(invalid *pflag.InvalidValueError) error {
 	if invalid.GetFlag().Value.Type() == "bool" {
 		return errors.New("want true or false")
@@ -124,9 +124,9 @@ func mergeSetting(flags *pflag.FlagSet, key string, v any) error {
 	return nil
 }
 
-// Lookup returns a setting of the node with that configuration directory, for commands that contact the node. It reads the environment,
-// then the settings file, and returns "" if neither has it. It ignores an unreadable file, since the running node may have read an earlier,
-// valid version.
+// Lookup returns a setting of the node whose configuration directory is dir, for commands that contact the node. It reads the environment,
+// then the settings file, and returns "" if neither has the setting. It ignores an unreadable file, since the node may still be running
+// with an earlier, valid version of the file.
 func Lookup(getenv func(string) string, dir, flag string) string {
 	for _, name := range envNames(flag) {
 		if v := getenv(name); v != "" {
@@ -152,10 +152,10 @@ const variablePrefix = "FOXMQ_"
 // FOXMQ_SERVICE_HOST, FOXMQ_PORT_1883_TCP_ADDR and FOXMQ_PORT=tcp://10.0.0.1:1883.
 var injected = regexp.MustCompile(`^[^=]*_SERVICE_(HOST|PORT)|^[^=]*_PORT_\d+_(TCP|UDP|SCTP)|=(tcp|udp|sctp)://`)
 
-// UnknownVariables returns an error for each environment variable that looks like a setting but that nothing reads. The known settings are
-// the flags, and the further names given as the last arguments.
+// UnknownVariables returns an error for each environment variable that starts with FOXMQ_ but belongs to no known setting. The known
+// settings are the flags and the flag names in others.
 func UnknownVariables(flags *pflag.FlagSet, environ []string, others ...string) (errs []error) {
-	read := []string{"LOG"} // package logging reads it
+	read := []string{"LOG"} // package logging reads FOXMQ_LOG
 	for _, flag := range append(names(flags), others...) {
 		read = append(read, strings.TrimPrefix(Variable(flag), variablePrefix))
 	}

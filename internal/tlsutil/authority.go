@@ -17,15 +17,15 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Phones refuse server certificates that are valid for more than 825 days. A new certificate is issued once per period (renewEvery). It is
-// also valid for a margin (validAround) before and after its period, because the clocks of small devices are often wrong.
+// Phones refuse server certificates that are valid for more than 825 days. So a new certificate is issued for each period of length
+// renewEvery. It is also valid for validAround before and after its period, because the clocks of small devices are often wrong.
 const (
 	renewEvery  = 200 * 24 * time.Hour
 	validAround = 300 * 24 * time.Hour
 )
 
-// Authority signs the certificates of servers. Phones trust a server only if an authority that they know has signed its
-// certificate.
+// Authority is a certificate authority that signs server certificates. It exists because phones trust a server only if a known authority
+// has signed its certificate.
 type Authority struct {
 	Certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
@@ -45,7 +45,7 @@ func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 	}
-	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // nil: deterministic, RFC 6979
+	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // a nil random source makes the signature deterministic (RFC 6979)
 	if err != nil {
 		return nil, fmt.Errorf("make authority: %w", err)
 	}
@@ -56,8 +56,8 @@ func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 	return &Authority{Certificate: cert, key: key}, nil
 }
 
-// Issue returns a server certificate of the key for host names and IP addresses, followed by the authority's certificate. The same
-// arguments give the same certificate within one period of renewEvery.
+// Issue returns a server certificate for the key and the given host names and IP addresses, followed by the authority's certificate. The
+// same arguments give the same certificate within one period of renewEvery.
 func (a *Authority) Issue(key *ecdsa.PrivateKey, names []string, now time.Time) (*tls.Certificate, error) {
 	if len(names) == 0 {
 		return nil, errors.New("issue certificate: no name")
@@ -77,14 +77,14 @@ func (a *Authority) Issue(key *ecdsa.PrivateKey, names []string, now time.Time) 
 	return &tls.Certificate{Certificate: [][]byte{der, a.Certificate.Raw}, PrivateKey: key, Leaf: leaf}, nil
 }
 
-// DeriveAuthorityKey returns the key of the authority that belongs to a node's key. It is always the same, so a node keeps its
-// authority even if its container loses its files.
+// DeriveAuthorityKey derives the key of a node's certificate authority from the node's key. The result is always the same, so a node keeps
+// its authority even if its container loses its files.
 func DeriveAuthorityKey(key *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
 	secret, err := key.Bytes()
 	if err != nil {
 		return nil, fmt.Errorf("derive the authority's key: %w", err)
 	}
-	for i := 0; ; i++ { // the derived bytes are not a valid key once in 2^32 times
+	for i := 0; ; i++ { // retry: about once in 2^32 times the derived bytes are not a valid key
 		drawn, err := hkdf.Key(sha256.New, secret, nil, fmt.Sprintf("foxmq certificate authority %d", i), 32)
 		if err != nil {
 			return nil, fmt.Errorf("derive the authority's key: %w", err)

@@ -23,8 +23,8 @@ import (
 	"time"
 )
 
-// Peers ignore validity dates: clocks may be wrong, and a key is valid while it is in the address book. RFC 5280
-// §4.1.2.5 defines the last date for certificates that do not expire.
+// Peers ignore validity dates: clocks may be wrong, and a key is valid as long as it is in the address book. The date notAfter is the one
+// that RFC 5280 §4.1.2.5 prescribes for certificates that never expire.
 var (
 	notBefore = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	notAfter  = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
@@ -60,15 +60,15 @@ type Peer struct {
 	Key  *ecdsa.PublicKey // P-256 key; the handshake proves that the peer has its private key
 	Name string           // common name in the certificate; the peer can choose any
 
-	Certificate []byte // in DER; each call of the function Certificate gives different bytes
+	Certificate []byte // in DER; not fixed for a key, since the function Certificate makes a different one each time
 }
 
-// Mutual returns the TLS configuration for connections on which both sides prove that they own a P-256 key. Of the given ALPN protocols,
-// the server picks the first in its own list that both support. If the function accept returns an error for the peer, the handshake fails
-// with it.
+// Mutual returns the TLS configuration for connections on which both sides prove that they own a P-256 key. The argument protocols lists
+// ALPN protocols; the server picks the first one in its own list that the client also offers. If the function accept returns an error for
+// the peer, the handshake fails with that error.
 //
-// Only TLS 1.3 is used, which always proves the key of the leaf certificate (RFC 8446 §4.4.3). There are no tickets, so
-// no session is resumed and accept decides every time.
+// Only TLS 1.3 is used, in which each side always proves that it owns the key of its leaf certificate (RFC 8446 §4.4.3). Session tickets
+// are off, so no session is resumed and accept is called for every connection.
 func Mutual(cert tls.Certificate, protocols []string, accept func(Peer) error) *tls.Config {
 	return &tls.Config{
 		Certificates:           []tls.Certificate{cert},

@@ -46,8 +46,8 @@ func ClientName(s tls.ConnectionState) string {
 	return s.VerifiedChains[0][0].Subject.CommonName
 }
 
-// SelfSigned returns a self-signed server certificate in DER for host names and IP addresses. The same key and names
-// give the same certificate. It never expires, and it cannot sign others, so trusting it means trusting this node only.
+// SelfSigned returns a self-signed server certificate in DER for host names and IP addresses. The same key and names give the same
+// certificate. It never expires, and it cannot sign other certificates, so trusting it means trusting only this node.
 func SelfSigned(key *ecdsa.PrivateKey, names []string) ([]byte, error) {
 	if len(names) == 0 {
 		return nil, errors.New("make certificate: no name")
@@ -56,14 +56,14 @@ func SelfSigned(key *ecdsa.PrivateKey, names []string) ([]byte, error) {
 	template.AuthorityKeyId = template.SubjectKeyId // lets OpenSSL distinguish the nodes' certificates, whose subjects are equal
 	template.SerialNumber = serial(key, names)
 	template.NotBefore, template.NotAfter = notBefore, notAfter
-	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // nil: deterministic, RFC 6979
+	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // a nil random source makes the signature deterministic (RFC 6979)
 	if err != nil {
 		return nil, fmt.Errorf("make certificate: %w", err)
 	}
 	return der, nil
 }
 
-// serverTemplate returns what all server certificates of a key have in common. Serial number and dates are missing.
+// serverTemplate returns the fields that all server certificates of a key share. The caller sets the serial number and the dates.
 func serverTemplate(key *ecdsa.PrivateKey, names []string) *x509.Certificate {
 	template := &x509.Certificate{
 		SubjectKeyId:          keyID(key),
@@ -89,8 +89,8 @@ func keyID(key *ecdsa.PrivateKey) []byte {
 	return sum[:20]
 }
 
-// serial derives a serial number of 127 bits from key and names, since some programs identify certificates by issuer
-// and number.
+// serial derives a 127-bit serial number from key and names. Different certificates need different numbers, since some programs identify a
+// certificate by its issuer and serial number.
 func serial(key *ecdsa.PrivateKey, names []string) *big.Int {
 	h := sha256.New()
 	h.Write(keyID(key))
@@ -102,7 +102,7 @@ func serial(key *ecdsa.PrivateKey, names []string) *big.Int {
 	return new(big.Int).SetBytes(sum)
 }
 
-// commonName cuts a name to the limit of RFC 5280, ub-common-name. Clients check the alternative names instead.
+// commonName cuts a name to 64 bytes, the limit in RFC 5280. That is harmless, since clients check the subject alternative names instead.
 func commonName(name string) string { return name[:min(len(name), 64)] }
 
 // Serves reports whether the certificate belongs to the key and has all of the names.
