@@ -2,9 +2,8 @@
 // and the processor time of the brokers' processes.
 //
 // A run is one workload against one broker that was started for it. A publisher may be ahead of its subscribers only by a fixed number of
-// messages (the window), so that no broker has to drop messages. If messages are lost anyway, or nothing arrives, the result says so; a run
-// never hangs. The runs of one workload alternate between the brokers, because a host's speed varies over time: compare the ratios within a
-// round.
+// messages (the window), so that no broker has to drop messages. If messages are lost anyway, or nothing arrives, the result notes that; a
+// run never hangs. A round is one run against each broker. Since a host's speed varies over time, brokers are compared round by round.
 //
 // # Concurrency
 //
@@ -41,7 +40,7 @@ type Config struct {
 	Workloads []Workload
 	Rounds    int           // runs per workload and target; default 3
 	Warmup    time.Duration // how long the load runs before measuring starts; default 1 s
-	Settle    bool          // at an unlimited rate, extend the warm-up until Workload.Window messages have been delivered
+	Settle    bool          // if the workload has no rate limit, extend the warm-up until Workload.Window messages have been delivered
 	Duration  time.Duration // how long a run measures; default 3 s
 	Patience  time.Duration // time without progress after which a run is aborted; default 5 s
 	Progress  func(string)  // receives a line after each run; may be nil
@@ -83,7 +82,7 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	return report, nil
 }
 
-// Measure makes one run against a broker that is running. It ignores the targets, workloads and rounds of c.
+// Measure performs one run against a running broker. It ignores the targets, workloads and rounds of c.
 func Measure(ctx context.Context, w Workload, b Broker, c Config) (Result, error) {
 	return newRun(w, b, c.withDefaults()).measure(ctx)
 }

@@ -52,7 +52,7 @@ func (p *publisher) publish() {
 	defer p.run.active.Add(-1)
 	w := p.run.workload
 	packet := &mqtt.Publish{Topic: p.topic, Payload: make([]byte, w.Size), QoS: w.QoS}
-	acknowledged := p.acknowledged // the method value is allocated once, not for each message
+	acknowledged := p.acknowledged // allocate the method value once, not for each message
 	start := time.Now()
 	for seq := uint64(0); (w.Burst == 0 || seq < uint64(w.Burst)) && p.gate.enter(seq, p.run.stop); seq++ {
 		if w.Rate > 0 {
@@ -61,12 +61,12 @@ func (p *publisher) publish() {
 		header{publisher: p.index, seq: seq, sent: p.run.now()}.put(packet.Payload)
 		p.sent.Store(seq + 1)
 		if p.client.Submit(context.Background(), packet, acknowledged) != nil {
-			return // the client reports the error to the run
+			return // the client's OnClose callback reports a lost connection to the run
 		}
 	}
 }
 
-// keepPace waits until message number seq is due. A late publisher does not wait, so the average rate is kept.
+// keepPace waits until message number seq is due. A publisher that is behind schedule does not wait, so that it keeps the average rate.
 func (p *publisher) keepPace(start time.Time, seq uint64) {
 	w := p.run.workload
 	due := time.Duration(seq) * time.Second * time.Duration(w.Publishers) / time.Duration(w.Rate)
@@ -80,15 +80,14 @@ func (p *publisher) acknowledged(_ client.Position, err error) {
 	}
 }
 
-// subscriber counts received messages. Until its client is closed, only the client's reading goroutine may use the fields, except for the
-// field "received".
+// subscriber counts received messages. Until its client is closed, only that client's reading goroutine may use fields other than received.
 type subscriber struct {
 	run      *run
 	client   *client.Client
 	received atomic.Uint64
 	next     []uint64 // by publisher: the next expected sequence number
-	lost     uint64   // missing sequence numbers
-	repeated uint64   // repeated or late sequence numbers
+	lost     uint64   // how many sequence numbers were skipped
+	repeated uint64   // how many messages came twice or out of order
 	counted  uint64   // messages received during the measurement
 	last     int64    // when the last counted message arrived, on the run's clock
 	latency  histogram
@@ -120,10 +119,10 @@ func (s *subscriber) take(p *mqtt.Publish) {
 // gate keeps a publisher at most a fixed number of messages (the window) ahead of its subscribers.
 type gate struct {
 	window  uint64
-	copies  int32          // subscribers that receive each message
+	copies  int32          // how many subscribers receive each message
 	arrived []atomic.Int32 // counts each message's receivers, by sequence number modulo window; nil if copies is 1
-	done    atomic.Uint64  // messages that all subscribers have received
-	full    atomic.Bool    // the publisher is waiting
+	done    atomic.Uint64  // how many messages all their subscribers have received
+	full    atomic.Bool    // the window is full, and the publisher is waiting
 	room    pace.Signal    // wakes the publisher
 }
 
@@ -158,8 +157,7 @@ func (g *gate) enter(seq uint64, stop <-chan struct{}) bool {
 	}
 }
 
-// leave records that a subscriber has received message number seq. A waiting publisher is woken when half of its window
-// is free, not for every message.
+// leave records that a subscriber has received message number seq. It wakes a waiting publisher only once per half window.
 func (g *gate) leave(seq uint64) {
 	if g.arrived != nil {
 		count := &g.arrived[seq%g.window]

@@ -14,7 +14,7 @@ type histogram struct {
 	total  uint64
 }
 
-// bucket returns the bucket of v. Values below 2<<fineBits have their own buckets.
+// bucket returns the index of the bucket for v. Each value below 2<<fineBits has a bucket to itself.
 func bucket(v uint64) int {
 	shift := max(0, bits.Len64(v)-fineBits-1)
 	return shift<<fineBits + int(v>>shift)

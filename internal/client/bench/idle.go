@@ -34,7 +34,7 @@ func (i *Idleness) String() string {
 		i.Elapsed.Seconds(), i.Nodes, i.Target, share, i.Events)
 }
 
-// Idle starts a target, waits until it is idle, and measures it for a while.
+// Idle starts a target, waits until it is idle, and measures its processor time and consensus events for the duration d.
 func Idle(ctx context.Context, t Target, d time.Duration) (*Idleness, error) {
 	var idle *Idleness
 	err := withTarget(ctx, t, func(b Broker) (err error) {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Reference is the target that the others are compared with.
+// Reference is the name of the target that the others are compared with.
 const Reference = "mosquitto"
 
 // Report has the results of a benchmark.
@@ -44,7 +44,7 @@ func (r *Report) find(workload, target string) *row {
 	return nil
 }
 
-// Add adds the result of Idle below the table.
+// Add adds a result of Idle, which is printed below the table.
 func (r *Report) Add(i *Idleness) { r.idle = i }
 
 // Results returns the runs of a workload against a target, by round.
@@ -142,7 +142,7 @@ func median(values []float64) float64 {
 	return values[len(values)/2]
 }
 
-// orDash formats a number, or - if it is unknown.
+// orDash formats a number, or returns "-" for 0, which means unknown.
 func orDash(v float64, digits int) string {
 	if v == 0 {
 		return "-"

@@ -43,7 +43,7 @@ func (r *run) collect(result *Result) {
 	result.Note = r.note(lost, repeated)
 }
 
-// note describes lost and repeated messages.
+// note returns the text for Result.Note: why the run failed, or else how many messages were lost or repeated.
 func (r *run) note(lost, repeated uint64) string {
 	select {
 	case <-r.failed:

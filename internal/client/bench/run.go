@@ -30,7 +30,7 @@ type run struct {
 	broker      Broker
 	config      Config
 	started     time.Time // start of the run's clock
-	began       int64     // start of the measurement, by that clock
+	began       int64     // start of the measurement, in ns on the run's clock
 	publishers  []*publisher
 	subscribers []*subscriber
 	measuring   atomic.Bool
@@ -51,10 +51,10 @@ func newRun(w Workload, b Broker, c Config) *run {
 	}
 }
 
-// now returns the run's clock in ns.
+// now returns the time on the run's clock, in ns since the run was created.
 func (r *run) now() int64 { return int64(time.Since(r.started)) }
 
-// fail ends the run with a note, unless it has failed already.
+// fail ends the run, with a note for its result. Only the first call has an effect.
 func (r *run) fail(note string) {
 	r.failing.Do(func() {
 		r.failure = note
@@ -153,7 +153,7 @@ func (r *run) start() {
 }
 
 // warmUp runs the load without measuring, and returns false if the run fails. With Config.Settle it also waits until Workload.Window
-// messages are delivered, because a slow broker reads that many before it delivers at its steady rate.
+// messages are delivered, because a slow broker first buffers that many messages, and only then delivers at its steady rate.
 func (r *run) warmUp(ctx context.Context) bool {
 	w := &r.workload
 	settled := func() bool { return !r.config.Settle || w.Rate > 0 || r.received() >= uint64(w.Window*w.copies()) }

@@ -14,7 +14,7 @@ type Workload struct {
 	Window      int  // the most messages that are published but not delivered yet, for all publishers together
 	Inflight    int  // maximum unacknowledged publishes per publisher, at QoS 1 and 2
 	Rate        int  // messages per second over all publishers; 0: unlimited
-	Burst       int  // messages per publisher, measured from the first to the last; 0: publish for the configured duration
+	Burst       int  // messages per publisher; the run measures until all have arrived; 0: publish for Config.Duration
 	Echo        bool // each publisher shares a connection with its subscriber, and the connections are spread over all nodes
 }
 

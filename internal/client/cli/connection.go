@@ -1,5 +1,5 @@
-// Package cli has what the MQTT client commands share: the flags that say how to reach a server, MQTT 5 properties on the command
-// line, and the output formats. Options and formats follow Mosquitto's clients where possible.
+// Package cli holds the code that the MQTT client commands share: the flags for reaching a server, MQTT 5 properties on the command line,
+// and the output formats. Options and formats follow Mosquitto's clients where possible.
 package cli
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// Connection says how to reach a server and how to log in. It is filled from flags and environment variables.
+// Connection describes how to reach a server and how to log in. It is filled from flags and environment variables.
 type Connection struct {
 	Properties Properties
 	Topic      string // the topic in the URL of -L, or ""
@@ -50,11 +50,11 @@ type settings struct {
 	UsernameFile string        `flag:"username-file" is:"file" help:"file with the user name"`
 	PasswordFile string        `flag:"password-file" is:"file" help:"file with the password"`
 	ID           string        `flag:"id" short:"i" help:"client id (default a random one)"`
-	KeepAlive    time.Duration `flag:"keepalive" short:"k" default:"60s" from:"5s" to:"65535s" help:"longest silence of the client"`
+	KeepAlive    time.Duration `flag:"keepalive" short:"k" default:"60s" from:"5s" to:"65535s" help:"MQTT keep alive interval"`
 	Version      string        `flag:"protocol-version" short:"V" default:"mqttv5" of:"mqttv5,mqttv311,mqttv31,5,311,31" help:"version of MQTT"`
-	Keep         bool          `flag:"disable-clean-session" short:"c" help:"go on with the session of the client id, and leave it to the server"`
-	Expiry       time.Duration `flag:"session-expiry" short:"x" from:"0" to:"49710d" help:"how long the server keeps the session afterwards"`
-	WillTopic    string        `flag:"will-topic" help:"topic of the will, which the server publishes if this client is lost"`
+	Keep         bool          `flag:"disable-clean-session" short:"c" help:"resume the session of the client id, and keep it on the server after disconnecting"`
+	Expiry       time.Duration `flag:"session-expiry" short:"x" from:"0" to:"49710d" help:"how long the server keeps the session after the client disconnects"`
+	WillTopic    string        `flag:"will-topic" help:"topic of the will, which the server publishes if the connection is lost"`
 	WillPayload  string        `flag:"will-payload" help:"payload of the will"`
 	WillQoS      int           `flag:"will-qos" from:"0" to:"2" help:"QoS of the will"`
 	WillRetain   bool          `flag:"will-retain" help:"retain the will"`
@@ -62,7 +62,7 @@ type settings struct {
 
 type login struct {
 	Username string `flag:"username" short:"u" help:"user name"`
-	Password string `flag:"password" short:"P" help:"password, which others on this machine can see"`
+	Password string `flag:"password" short:"P" help:"password; other users of this machine can see it on the command line"`
 	CAFile   string `flag:"cafile" is:"file" help:"certificates to trust, in PEM form (default the system's)"`
 }
 
@@ -70,7 +70,7 @@ type login struct {
 func (c *Connection) Bind(flags *pflag.FlagSet) {
 	c.flags, c.env = flags, pflag.NewFlagSet("environment", pflag.ContinueOnError)
 	c.env.StringSliceVar(&c.servers, "server", nil,
-		"`URL` of a server, mqtt, mqtts, ws, wss, quic or unix; with several, one takes over from another")
+		"`URL` of a server (scheme mqtt, mqtts, ws, wss, quic or unix); give several to fail over between them")
 	config.Bind(c.env, &c.login)
 	config.Bind(flags, &c.settings)
 	flags.AddFlagSet(c.env)
@@ -86,11 +86,11 @@ func (c *Connection) Bind(flags *pflag.FlagSet) {
 	})
 }
 
-// keepFor is the session expiry that lets a client find its session on another server after a failure.
+// keepFor is the session expiry of a client that must resume its session on another server after a failure.
 const keepFor = 5 * time.Minute
 
-// Link returns how to connect. Call it after the flags are parsed. If the parameter "resume" is true, the session outlives a lost
-// connection. The function "tell" is called with a message for the user when the client switches to another server.
+// Link returns the connection settings for a Publisher or Subscriber. Call it after the flags are parsed. If "resume" is true, the session
+// outlives a lost connection. The function "tell" is called with a message for the user when the client switches to another server.
 func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 	named := c.flags.Changed("server") || !c.flags.Changed("host") && !c.flags.Changed("port")
 	if err := config.MergeEnv(c.env, os.Getenv); err != nil {
@@ -255,17 +255,17 @@ func secret(text, file string) (string, error) {
 	return files.ReadSecret(file)
 }
 
-// servers are the servers that a client may use. It uses one at a time, and the next one when that fails. Only the goroutine that
-// reconnects calls the methods.
+// servers holds the servers that a client may use. The client uses one at a time, and moves to the next when the current one fails. Only
+// the goroutine that reconnects calls the methods.
 type servers struct {
 	all    []*endpoint.Endpoint
 	at     int // index of the current server
-	failed int // failures so far; only matters before the first connection
+	failed int // the number of failures so far; used only until the first connection succeeds
 	tell   func(string)
 	shown  map[string]time.Time // when each message was last shown
 }
 
-// repeatAfter is the time before the same failure is shown again.
+// repeatAfter is the minimum time before the same failure is shown to the user again.
 const repeatAfter = time.Minute
 
 func (s *servers) dial(ctx context.Context) (net.Conn, error) { return s.all[s.at].Dial(ctx) }

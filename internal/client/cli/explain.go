@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// cause returns the innermost error, without the steps that led to it.
+// cause returns the innermost error, without the context that wraps it.
 func cause(err error) error {
 	for {
 		inner := errors.Unwrap(err)
@@ -44,7 +44,7 @@ func (c *Connection) Explain(err error) error {
 	return short
 }
 
-// otherProtocol has, for each scheme, the hint for a server that closes the connection without an answer.
+// otherProtocol maps a URL scheme to the hint for a server that closes the connection without an answer, which suggests a wrong port.
 var otherProtocol = map[string]string{
 	"mqtt":  "if the port is for TLS, use mqtts:// or --cafile",
 	"mqtts": "if the port is not for TLS, use mqtt://, or leave out --cafile",
@@ -117,7 +117,7 @@ func foreignRemedy(answer []byte) string {
 	case answer[0] == alert:
 		return "this port speaks TLS: use mqtts:// or --cafile"
 	case bytes.HasPrefix(answer, []byte("HTTP/")):
-		return "this port speaks HTTP: use that for MQTT, by default 1883, or ws:// if it is for WebSockets"
+		return "this port speaks HTTP: use the MQTT port, by default 1883, or ws:// if it is for WebSockets"
 	}
 	return "MQTT has another port, by default 1883"
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/lestrrat-go/strftime"
 )
 
-// Format prints messages as the option -F of mosquitto_sub does: %t stands for the topic, @H for the hour, \n for the end of a
-// line. FoxMQ adds %i and %T, the message's position and time in the stream.
+// Format is a parsed output format, as for the option -F of mosquitto_sub: %t stands for the topic, @H for the hour, \n for a newline.
+// FoxMQ adds %i and %T, the message's position and time in the stream.
 type Format []directive
 
 // directive is a part of a format: literal text, or a field of the message.
@@ -21,8 +21,8 @@ type directive struct {
 	text      string
 	time      *strftime.Strftime // set for a time directive, such as @H
 	verb      byte               // the letter after %, or 0
-	left      bool
-	zero      bool
+	left      bool               // align left (the flag "-")
+	zero      bool               // pad with zeros (the flag "0")
 	width     int
 	precision int // -1 if there is none
 }
@@ -86,7 +86,7 @@ var nanoseconds = strftime.WithSpecification('N', strftime.AppendFunc(func(b []b
 	return fmt.Appendf(b, "%09d", t.Nanosecond())
 }))
 
-// parseFlags reads what may be between % and the letter: a minus, a zero, a width, and a point with a precision.
+// parseFlags reads the optional parts between % and the letter, as in printf: "-", "0", a width, and "." with a precision.
 func parseFlags(s string) (d directive, rest string) {
 	s, d.left = strings.CutPrefix(s, "-")
 	s, d.zero = strings.CutPrefix(s, "0")

@@ -12,11 +12,11 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Printer says how messages are printed. Most fields are flags.
+// Printer formats messages for printing. Most of its fields are set by flags.
 type Printer struct {
 	Order bool // print each message's position in front of the message
 
-	safe    bool // the output is a terminal
+	safe    bool // the output is a terminal, so control characters are escaped
 	format  string
 	verbose bool
 	json    bool
@@ -28,12 +28,12 @@ type Printer struct {
 // Bind adds the output flags to a flag set.
 func (p *Printer) Bind(flags *pflag.FlagSet) {
 	flags.BoolVarP(&p.verbose, "verbose", "v", false, "print the topic before the payload")
-	flags.StringVarP(&p.format, "format", "F", "", "print in a `format` as mosquitto_sub has them, such as '%I %t %p'")
+	flags.StringVarP(&p.format, "format", "F", "", "output `format` as in mosquitto_sub, such as '%I %t %p'")
 	flags.BoolVar(&p.json, "json", false, "print each message as a JSON object in one line")
-	flags.BoolVarP(&p.noEnd, "no-newline", "N", false, "print no end of line behind a message")
+	flags.BoolVarP(&p.noEnd, "no-newline", "N", false, "print no newline after a message")
 }
 
-// Ready parses the format. Call it after the flags are parsed. The argument says whether the output is a terminal.
+// Ready prepares the Printer by parsing the format. Call it after the flags are parsed, with whether the output is a terminal.
 func (p *Printer) Ready(terminal bool) (err error) {
 	p.safe = terminal
 	format := p.format
@@ -55,7 +55,7 @@ func (p *Printer) Ready(terminal bool) (err error) {
 	return nil
 }
 
-// Append appends a message as it is to be printed.
+// Append appends the formatted message to dst.
 func (p *Printer) Append(dst []byte, m *Message) []byte {
 	p.number++
 	m.Number, m.Safe = p.number, p.safe
@@ -100,7 +100,7 @@ func (m *Message) properties() mqtt.Forwarded {
 	return p
 }
 
-// escaped returns a text of the message for printing, escaped if Safe is set.
+// escaped returns a field of the message for printing. If Safe is set, it escapes control characters and invalid UTF-8.
 func (m *Message) escaped(text []byte) []byte {
 	if !m.Safe {
 		return text

@@ -11,9 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
-// Properties are MQTT 5 properties in the syntax of Mosquitto's clients: -D publish content-type text/plain. The flag parser takes
-// only the first word as the value of -D and leaves the others among the arguments, where Rest finds them. The words may also be
-// quoted as one value.
+// Properties holds MQTT 5 properties that are given in the syntax of Mosquitto's clients: -D publish content-type text/plain. The flag
+// parser takes only the first word as the value of -D and leaves the others among the positional arguments, where Rest finds them. The
+// words may also be quoted as one value.
 type Properties struct {
 	flags   *pflag.FlagSet
 	partial []partialProperty
@@ -23,7 +23,7 @@ type Properties struct {
 // partialProperty is a -D flag whose remaining words are among the arguments.
 type partialProperty struct {
 	packet string
-	at     int
+	at     int // the index of its first remaining word among the positional arguments
 }
 
 // reservedProperties maps the properties that the client sets itself to the error for a user who tries to set them.
@@ -82,5 +82,5 @@ func (p *Properties) Rest(args []string) ([]string, error) {
 	return append(rest, args[done:]...), nil
 }
 
-// Of returns the properties of a packet, in wire form.
+// Of returns the encoded properties for a packet name such as "publish".
 func (p *Properties) Of(packet string) []byte { return slices.Clip(p.wire[packet]) }

@@ -24,7 +24,7 @@ var ports = map[string]string{"mqtt": "1883", "mqtts": "8883", "ws": "80", "wss"
 
 // Endpoint is where a server listens.
 type Endpoint struct {
-	URL *url.URL    // always has a port, except for unix; Dial ignores a user in it
+	URL *url.URL    // always has a port, except for unix; Dial ignores any user name in it
 	TLS *tls.Config // for mqtts, wss and quic; nil trusts the system's authorities
 }
 
