@@ -45,7 +45,7 @@ func NewAuthority(key *ecdsa.PrivateKey) (*Authority, error) {
 		IsCA:                  true,
 		MaxPathLenZero:        true,
 	}
-	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // a nil random source makes the signature deterministic (RFC 6979)
+	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // nil rand signs deterministically (RFC 6979)
 	if err != nil {
 		return nil, fmt.Errorf("make authority: %w", err)
 	}

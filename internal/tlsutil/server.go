@@ -56,7 +56,7 @@ func SelfSigned(key *ecdsa.PrivateKey, names []string) ([]byte, error) {
 	template.AuthorityKeyId = template.SubjectKeyId // lets OpenSSL distinguish the nodes' certificates, whose subjects are equal
 	template.SerialNumber = serial(key, names)
 	template.NotBefore, template.NotAfter = notBefore, notAfter
-	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // a nil random source makes the signature deterministic (RFC 6979)
+	der, err := x509.CreateCertificate(nil, template, template, &key.PublicKey, key) // nil rand signs deterministically (RFC 6979)
 	if err != nil {
 		return nil, fmt.Errorf("make certificate: %w", err)
 	}
