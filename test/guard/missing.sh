@@ -21,6 +21,9 @@ want 'mariadb-server-core mariadb-client-core' test -x /usr/sbin/mariadbd
 want redis-server test -x /usr/bin/redis-server
 want nginx-light test -x /usr/sbin/nginx
 want kcat command -v kcat
+want curl command -v curl
+want jq command -v jq
+want iproute2 command -v ip
 want prometheus command -v promtool
 
 if [ "${1:-}" = needs ]; then
@@ -28,6 +31,7 @@ if [ "${1:-}" = needs ]; then
   exit
 fi
 [ -z "$missing" ] || echo "left out: the tests that need these Debian packages:$missing"
+unshare --user --map-root-user true 2>/dev/null || echo "left out: the commands of the manual, which need Linux with user namespaces"
 for release in 2afcfe3 0058777; do
   git cat-file -e "$release^{commit}" 2>/dev/null || echo "left out: the upgrade from $release, which this clone lacks; \`git fetch --unshallow\` brings it"
 done

@@ -1,0 +1,74 @@
+// Package docs tests the manual. It runs the commands of the README and the guides against real nodes, checks every link, and keeps
+// the guides within their word budget. docs/internals/writing-docs.md explains how to write a page that passes.
+package docs
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/test/cluster"
+)
+
+// root is the top of the repository. Paths in this package are relative to it.
+const root = "../.."
+
+func TestMain(m *testing.M) {
+	m.Run()
+	cluster.Cleanup()
+}
+
+func TestGuidesFitTheirBudget(t *testing.T) {
+	const budget = 22_000
+	words := 0
+	for _, path := range glob(t, "docs/*.md") {
+		words += len(strings.Fields(read(t, path)))
+	}
+	if words > budget {
+		t.Errorf("the guides have %d words, and may have %d: move details to docs/reference", words, budget)
+	}
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// glob returns the files that match the patterns. Each pattern must match a file.
+func glob(t *testing.T, patterns ...string) (paths []string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		found, err := fs.Glob(os.DirFS(root), pattern)
+		if err != nil || found == nil {
+			t.Fatalf("no file matches %s: %v", pattern, err)
+		}
+		paths = append(paths, found...)
+	}
+	return paths
+}
+
+// walk calls f with each file of the project that has one of the extensions.
+func walk(t *testing.T, extensions []string, f func(path, text string)) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(root), ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "foxmq.d"}, path):
+			return fs.SkipDir
+		case d.Type().IsRegular() && slices.Contains(extensions, filepath.Ext(path)):
+			f(path, read(t, path))
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
