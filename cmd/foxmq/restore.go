@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
-	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/node/backup"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/hint"
@@ -120,7 +118,7 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bo
 		return err
 	}
 	var aside string
-	err = whileReading(cmd, b, func() (err error) { aside, err = installBackup(r, id, b, newCluster); return err })
+	err = whileReading(cmd, b, func() (err error) { aside, err = b.Restore(r, id, newCluster); return err })
 	if err := errors.Join(err, r.Close()); err != nil {
 		return err
 	}
@@ -154,28 +152,4 @@ func startsNewCluster(id *identity.Identity, b *backup.File, asked bool) (bool, 
 	}
 	return false, hint.With(errors.New("the backup is of another cluster: the address book has other keys"),
 		"foxmq restore --check shows its cluster; --new-cluster restores it on the nodes of this address book")
-}
-
-// installBackup writes the new contents of the data directory, and returns where the old ones were moved.
-func installBackup(r *store.Replacement, id *identity.Identity, b *backup.File, newCluster bool) (aside string, err error) {
-	install := b.Install
-	if newCluster {
-		install = func(s *store.Store) error { return b.InstallAnew(s, len(id.Founding.Members)) }
-	}
-	for _, fill := range []func(*store.Store) error{
-		install,
-		func(*store.Store) error { return id.SaveIn(r.Dir()) }, // opening the store again completes the installation
-	} {
-		s, err := store.Open(store.Config{Dir: r.Dir(), Level: level.Highest})
-		if err != nil {
-			return "", err
-		}
-		if err := errors.Join(fill(s), s.Close()); err != nil {
-			return "", err
-		}
-	}
-	if err := b.InstallHistory(filepath.Join(id.DataDir, store.HistoryDir), filepath.Join(r.Dir(), store.HistoryDir)); err != nil {
-		return "", err
-	}
-	return r.Finish()
 }

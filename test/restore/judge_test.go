@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -33,9 +32,7 @@ func (w *world) judge(known []verdict.Publisher) {
 		}
 	}
 	h := verdict.History{Publishers: w.published()}
-	for i := range known {
-		forget(&h.Publishers[i], &known[i])
-	}
+	h.Rewind(known)
 	subscribers := append([]*roam.Subscriber{w.awake}, w.sleepers...)
 	for _, s := range subscribers {
 		w.run(s)
@@ -53,21 +50,18 @@ func (w *world) judge(known []verdict.Publisher) {
 	for _, s := range w.sleepers {
 		h.Subscribers = append(h.Subscribers, s.History())
 	}
-	h.Retained = w.retained(&h)
+	nodes := make([]int, len(w.addrs))
+	for i := range nodes {
+		nodes[i] = i
+	}
+	if err := w.nodes.AskRetained(nodes, w.load, &h); err != nil {
+		w.t.Fatal(err)
+	}
 	r := h.Judge()
 	w.t.Logf("%d messages published, %d of them acknowledged before the newest copy or after the restore; %d delivered",
 		r.Published, r.Acknowledged, r.Delivered)
 	if len(r.Faults) > 0 {
 		w.t.Errorf("faults:\n%s", strings.Join(r.Faults, "\n"))
-	}
-}
-
-// forget takes those answers from what a publisher knows that it did not know at some earlier time.
-func forget(p, known *verdict.Publisher) {
-	for n := range p.Sent {
-		if n >= len(known.Sent) || known.Sent[n].Fate == verdict.Unanswered {
-			p.Sent[n].Fate = verdict.Unanswered
-		}
 	}
 }
 
@@ -91,27 +85,4 @@ func lacks(s *roam.Subscriber, h *verdict.History) *verdict.Message {
 		}
 	}
 	return nil
-}
-
-// retained asks all nodes what they retain.
-func (w *world) retained(h *verdict.History) (all []map[string]verdict.Message) {
-	w.t.Helper()
-	topics := map[string]bool{}
-	for p := range h.Publishers {
-		for _, sent := range h.Publishers[p].Sent {
-			if sent.Topic != "" && sent.Promised() {
-				topics[sent.Topic] = true
-			}
-		}
-	}
-	for i, addr := range w.addrs {
-		ctx, cancel := context.WithTimeout(context.Background(), cluster.Patience/4)
-		kept, err := roam.Retained(ctx, addr, w.load, len(topics))
-		cancel()
-		if err != nil {
-			w.t.Fatalf("node %d: %v", i, err)
-		}
-		all = append(all, kept)
-	}
-	return all
 }

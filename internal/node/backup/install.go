@@ -3,9 +3,11 @@ package backup
 import (
 	"bytes"
 	"errors"
+	"path/filepath"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
@@ -84,4 +86,28 @@ func install(s *store.Store, p *checkpoint.Position, base *driver.Snapshot, proo
 	}
 	m := p.Meta(nil)
 	return i.Install(base.Append(nil), m.Append(nil), proof, nil)
+}
+
+// Restore replaces the data directory of the node id with the backup, and returns where the old contents were moved.
+func (f *File) Restore(r *store.Replacement, id *identity.Identity, newCluster bool) (aside string, err error) {
+	install := f.Install
+	if newCluster {
+		install = func(s *store.Store) error { return f.InstallAnew(s, len(id.Founding.Members)) }
+	}
+	for _, fill := range []func(*store.Store) error{
+		install,
+		func(*store.Store) error { return id.SaveIn(r.Dir()) }, // opening the store again completes the installation
+	} {
+		s, err := store.Open(store.Config{Dir: r.Dir(), Level: level.Highest})
+		if err != nil {
+			return "", err
+		}
+		if err := errors.Join(fill(s), s.Close()); err != nil {
+			return "", err
+		}
+	}
+	if err := f.InstallHistory(filepath.Join(id.DataDir, store.HistoryDir), filepath.Join(r.Dir(), store.HistoryDir)); err != nil {
+		return "", err
+	}
+	return r.Finish()
 }

@@ -1,8 +1,8 @@
 package roam
 
 import (
+	"context"
 	"fmt"
-	"net"
 	"sync"
 	"time"
 
@@ -34,8 +34,8 @@ type link struct {
 }
 
 // open connects and exchanges CONNECT and CONNACK.
-func open(addr string, p *mqtt.Connect) (*link, *mqtt.Connack, error) {
-	conn, err := net.DialTimeout("tcp", addr, dialWithin)
+func (w *World) open(node int, p *mqtt.Connect) (*link, *mqtt.Connack, error) {
+	conn, err := w.Dial(context.Background(), "tcp", w.addrs[node])
 	if err != nil {
 		return nil, nil, err
 	}

@@ -18,17 +18,17 @@ func TestEveryPayloadTellsWhatItIs(t *testing.T) {
 		for n := range uint32(2000) {
 			want := verdict.Message{Publisher: uint16(n % 9), Number: n * 7}
 			payload := load.payload(want)
-			if got, err := load.parse(payload); err != nil || got != want {
+			if got, err := load.Parse(payload); err != nil || got != want {
 				t.Fatalf("%s is taken for %s: %v", want, got, err)
 			}
 			if n%50 > 0 {
 				continue
 			}
 			payload[n%uint32(len(payload))] ^= 4
-			if got, err := load.parse(payload); err == nil {
+			if got, err := load.Parse(payload); err == nil {
 				t.Fatalf("%s is changed, and taken for %s", want, got)
 			}
-			if got, err := load.parse(load.payload(want)[:len(payload)-1]); err == nil {
+			if got, err := load.Parse(load.payload(want)[:len(payload)-1]); err == nil {
 				t.Fatalf("%s is cut, and taken for %s", want, got)
 			}
 		}

@@ -31,7 +31,7 @@ type Config struct {
 const retryAfter = 100 * time.Millisecond
 
 // sessionExpiry is how long sessions last without a connection, in seconds.
-const sessionExpiry = 24 * 3600
+const sessionExpiry = 7 * 24 * 3600
 
 // roamer is the part that publishers and subscribers share: it connects, moves between nodes and records the connections.
 type roamer struct {
@@ -79,7 +79,7 @@ func (c *roamer) connect() *link {
 	if c.cfg.Wills > 0 {
 		p.Will = c.makeWill()
 	}
-	l, ack, err := open(c.cfg.World.addrs[c.node], p)
+	l, ack, err := c.cfg.World.open(c.node, p)
 	if err != nil {
 		return nil
 	}

@@ -13,9 +13,6 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// Filter is the topic filter of all subscribers. It matches every topic that the publishers use.
-const Filter = "chaos/#"
-
 // Subscriber subscribes to all messages of the test and records each one that it receives.
 type Subscriber struct {
 	roamer
@@ -33,14 +30,14 @@ type Subscriber struct {
 // NewSubscriber returns a subscriber at a QoS of 1 or 2.
 func NewSubscriber(cfg Config, qos byte) *Subscriber {
 	return &Subscriber{
-		roamer: newRoamer(cfg), qos: qos, filter: Filter, held: map[uint16]bool{}, ready: make(chan struct{}),
+		roamer: newRoamer(cfg), qos: qos, filter: cfg.Load.Filter(), held: map[uint16]bool{}, ready: make(chan struct{}),
 	}
 }
 
-// NewMember returns a member of a shared subscription to all messages, at QoS 1.
-func NewMember(cfg Config) *Subscriber {
+// NewMember returns a member of a group, such as "$share/a" or "$queue/b", that shares all messages at QoS 1.
+func NewMember(cfg Config, group string) *Subscriber {
 	s := NewSubscriber(cfg, 1)
-	s.filter = "$share/group/" + Filter
+	s.filter = group + "/" + cfg.Load.Filter()
 	return s
 }
 
@@ -122,7 +119,7 @@ func (s *Subscriber) receive(l *link, p *mqtt.Publish) bool {
 }
 
 func (s *Subscriber) note(p *mqtt.Publish) {
-	m, err := s.cfg.Load.parse(p.Payload)
+	m, err := s.cfg.Load.Parse(p.Payload)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
@@ -178,14 +175,17 @@ func (s *Subscriber) History() verdict.Subscriber {
 // quietPeriod is how long a node must be silent before its retained messages count as complete.
 const quietPeriod = 500 * time.Millisecond
 
-// Retained returns the retained message of each topic on the node at addr. It waits until at least the expected number have arrived and no
-// more follow, or until ctx ends.
-func Retained(ctx context.Context, addr string, load Load, expected int) (map[string]verdict.Message, error) {
+// retained returns the retained messages of a node by topic. It waits for as many messages as are expected, or until ctx ends.
+func (w *World) retained(ctx context.Context, node int, load Load, expected int) (map[string]verdict.Message, error) {
 	var mu sync.Mutex
 	kept := map[string]verdict.Message{}
 	var broken error
-	c, err := client.Dial(ctx, addr, client.Options{OnMessage: func(p *mqtt.Publish) {
-		m, err := load.parse(p.Payload)
+	conn, err := w.Dial(ctx, "tcp", w.addrs[node])
+	if err != nil {
+		return nil, err
+	}
+	c, err := client.Connect(ctx, conn, client.Options{OnMessage: func(p *mqtt.Publish) {
+		m, err := load.Parse(p.Payload)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
@@ -197,7 +197,7 @@ func Retained(ctx context.Context, addr string, load Load, expected int) (map[st
 		return nil, err
 	}
 	defer c.Close()
-	if err := c.Subscribe(ctx, Filter, 1); err != nil {
+	if err := c.Subscribe(ctx, load.Filter(), 1); err != nil {
 		return nil, err
 	}
 	for count := -1; ; {

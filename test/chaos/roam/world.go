@@ -10,8 +10,11 @@ package roam
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/test/chaos/verdict"
@@ -19,13 +22,15 @@ import (
 
 // World holds the nodes' addresses and restart counts, which all clients share.
 type World struct {
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error) // a test may replace it before clients start
+
 	addrs []string
 	boots []atomic.Int32 // how often each node was started again
 }
 
 // NewWorld returns a World of nodes that listen on these addresses.
 func NewWorld(addrs []string) *World {
-	return &World{addrs: addrs, boots: make([]atomic.Int32, len(addrs))}
+	return &World{Dial: (&net.Dialer{Timeout: dialWithin}).DialContext, addrs: addrs, boots: make([]atomic.Int32, len(addrs))}
 }
 
 // Booted records that a node's process has ended, so that later connections are attributed to the node's next process. It returns the Conn
@@ -40,8 +45,14 @@ func (w *World) boot(node int) int { return int(w.boots[node].Load()) }
 // intact.
 type Load struct {
 	Seed uint64
-	Size int // bytes of each message; 0: most are small, some have up to 64 KiB
+	Size int    // bytes of each message; 0: most are small, some have up to 64 KiB
+	Root string // the first levels of all topics; "": chaos
 }
+
+func (l Load) root() string { return cmp.Or(l.Root, "chaos") }
+
+// Filter returns the topic filter that matches all messages.
+func (l Load) Filter() string { return l.root() + "/#" }
 
 // Sizes of messages, in bytes.
 const (
@@ -64,7 +75,7 @@ type spec struct {
 func (l Load) spec(m verdict.Message) spec {
 	rng := rand.New(rand.NewPCG(l.Seed, uint64(m.Publisher)<<32|uint64(m.Number)))
 	s := spec{
-		topic:  fmt.Sprintf("chaos/%d/%d", m.Publisher, rng.IntN(5)),
+		topic:  fmt.Sprintf("%s/%d/%d", l.root(), m.Publisher, rng.IntN(5)),
 		qos:    byte(rng.IntN(3)),
 		retain: rng.IntN(20) == 0,
 		size:   smallest + rng.IntN(small),
@@ -83,7 +94,7 @@ func (l Load) spec(m verdict.Message) spec {
 		s.retain = false // a QoS 0 message may be lost, so the test could not know which message must be retained
 	}
 	if s.retain {
-		s.topic = fmt.Sprintf("chaos/kept/%d/%d", m.Publisher, rng.IntN(5))
+		s.topic = fmt.Sprintf("%s/kept/%d/%d", l.root(), m.Publisher, rng.IntN(5))
 	}
 	return s
 }
@@ -114,8 +125,8 @@ func (l Load) payload(m verdict.Message) []byte {
 	return append(b, filling[s.offset:s.offset+max(0, s.size-len(b))]...)
 }
 
-// parse returns the message that a payload belongs to, and an error if the payload differs from what was published.
-func (l Load) parse(payload []byte) (m verdict.Message, err error) {
+// Parse returns the message that a payload belongs to, and an error if the payload differs from what was published.
+func (l Load) Parse(payload []byte) (m verdict.Message, err error) {
 	if _, err := fmt.Sscanf(string(payload[:min(len(payload), 32)]), "%d %d ", &m.Publisher, &m.Number); err != nil {
 		return m, fmt.Errorf("payload %.32q: %w", payload, err)
 	}

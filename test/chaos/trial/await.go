@@ -51,7 +51,7 @@ func (s *Trial) AwaitProgress(on ...int) {
 
 // from returns the publishers that started on the given nodes, or all publishers if no node is given.
 func (s *Trial) from(nodes []int) []*roam.Publisher {
-	return slices.DeleteFunc(slices.Clone(s.publishers), func(p *roam.Publisher) bool {
+	return slices.DeleteFunc(slices.Clone(s.crowd.Publishers), func(p *roam.Publisher) bool {
 		return len(nodes) > 0 && !slices.Contains(nodes, p.Home())
 	})
 }

@@ -1,15 +1,11 @@
 package trial
 
 import (
-	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/test/chaos/roam"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
-	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Finish heals the network, waits until everything is delivered, and checks what the clients have seen.
@@ -17,18 +13,23 @@ func (s *Trial) Finish() *verdict.Report {
 	s.t.Helper()
 	s.Network.Heal()
 	s.AwaitReady()
-	s.drain()
+	if err := s.crowd.Drain(); err != nil {
+		s.describe()
+		s.t.Error(err) // the verdict lists what is missing
+	}
 	if s.work != nil {
 		s.finishWork()
 	}
 	s.awaitRest()
 	second := time.After(time.Second) // time for duplicates to arrive
-	retained := s.retained()
+	asked := s.history()
+	if err := s.world.AskRetained(s.Present(), s.load, asked); err != nil {
+		s.t.Error(err)
+	}
 	<-second
-	s.stopClients()
-	s.receiving.Wait()
+	s.crowd.Stop()
 	h := s.history()
-	h.Retained = retained
+	h.Retained = asked.Retained
 	r := h.Judge()
 	s.summarize(r)
 	if len(r.Findings) > 0 {
@@ -78,102 +79,9 @@ func (s *Trial) AssertSound() {
 // unsound lists the texts that a node logs if it crashes or its state differs. Counters are not enough, as a restart resets them.
 var unsound = []string{"panic:", "fatal error:", "members disagree about the state", "the state differs from that of the other members"}
 
-// drain stops the publishers, and waits until the subscribers have received every message that the cluster acknowledged. Package verdict
-// later lists any messages that are still missing.
-func (s *Trial) drain() {
-	s.t.Helper()
-	for _, p := range s.publishers {
-		p.Finish()
-	}
-	ended := make(chan struct{})
-	go func() {
-		s.publishing.Wait()
-		close(ended)
-	}()
-	select {
-	case <-ended:
-	case <-time.After(kit.Patience):
-		s.describe()
-		s.t.Fatalf("publishers still wait for answers after %v", kit.Patience)
-	}
-	promised := s.promised()
-	if !kit.Comes(kit.Patience, func() bool { return s.received(promised) }) {
-		s.describe()
-		s.t.Errorf("subscribers still wait for messages after %v", kit.Patience)
-	}
-}
-
-// promised returns all messages that every subscriber must receive.
-func (s *Trial) promised() (all []verdict.Message) {
-	for p, publisher := range s.publishersAndWills() {
-		for n := range publisher.Sent {
-			if publisher.Sent[n].Promised() {
-				all = append(all, verdict.Message{Publisher: uint16(p), Number: uint32(n)})
-			}
-		}
-	}
-	return all
-}
-
-// received reports whether each message has reached every subscriber and at least one member of the shared subscription.
-func (s *Trial) received(messages []verdict.Message) bool {
-	for _, m := range messages {
-		has := func(r *roam.Subscriber) bool { return r.Has(m) }
-		lacks := func(r *roam.Subscriber) bool { return !r.Has(m) }
-		if slices.ContainsFunc(s.subscribers, lacks) || !slices.ContainsFunc(s.members, has) {
-			return false
-		}
-	}
-	return true
-}
-
-func (s *Trial) history() verdict.History {
-	h := verdict.History{
-		Killed: func(c verdict.Conn) bool { return s.killed[c] }, Publishers: s.publishersAndWills(), Steady: s.config.Stay,
-	}
-	for _, r := range s.subscribers {
-		h.Subscribers = append(h.Subscribers, r.History())
-	}
-	for _, r := range s.members {
-		h.Members = append(h.Members, r.History())
-	}
+// history returns what the clients have seen.
+func (s *Trial) history() *verdict.History {
+	h := s.crowd.History()
+	h.Killed, h.Steady = func(c verdict.Conn) bool { return s.killed[c] }, s.config.Stay
 	return h
-}
-
-// publishersAndWills returns the publishers' records of their messages, followed by the records of their wills.
-func (s *Trial) publishersAndWills() (all []verdict.Publisher) {
-	for _, p := range s.publishers {
-		all = append(all, p.History())
-	}
-	for _, p := range s.publishers {
-		all = append(all, p.Wills())
-	}
-	return all
-}
-
-// retained returns the retained messages of each node, by topic.
-func (s *Trial) retained() []map[string]verdict.Message {
-	s.t.Helper()
-	topics := map[string]bool{}
-	for _, p := range s.publishersAndWills() {
-		for _, sent := range p.Sent {
-			if sent.Topic != "" && sent.Promised() {
-				topics[sent.Topic] = true
-			}
-		}
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), kit.Patience/4)
-	defer cancel()
-	all := make([]map[string]verdict.Message, len(s.Present()))
-	var asking sync.WaitGroup
-	for i, node := range s.Present() {
-		asking.Go(func() {
-			var err error
-			if all[i], err = roam.Retained(ctx, s.Nodes[node].MQTT, s.load, len(topics)); err != nil {
-				s.t.Errorf("node %d: %v", node, err)
-			}
-		})
-	}
-	asking.Wait()
-	return all
 }

@@ -53,11 +53,11 @@ func (s *Trial) describe() {
 		status, err := s.Status(i)
 		s.Logf("node %d: %+v %v", i, status.Node, err)
 	}
-	for i, p := range s.publishers {
+	for i, p := range s.crowd.Publishers {
 		sent, answered := p.Count()
 		s.Logf("publisher %d: %d sent, %d answered, %d connections", i, sent, answered, p.Conns())
 	}
-	for i, r := range s.receivers() {
+	for i, r := range s.crowd.Receivers() {
 		all, distinct := r.Count()
 		s.Logf("subscriber %d: %d received, %d different, %d connections", i, all, distinct, r.Conns())
 	}
@@ -86,10 +86,10 @@ func (s *Trial) Goodbyes() map[string]int {
 			all[reason] += n
 		}
 	}
-	for _, p := range s.publishers {
+	for _, p := range s.crowd.Publishers {
 		add(p.Goodbyes())
 	}
-	for _, r := range s.receivers() {
+	for _, r := range s.crowd.Receivers() {
 		add(r.Goodbyes())
 	}
 	return all

@@ -8,8 +8,6 @@ package trial
 import (
 	"context"
 	"fmt"
-	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,7 +15,6 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/roam"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 	"github.com/foxmq/foxmq/test/cluster"
-	"github.com/foxmq/foxmq/test/kit"
 )
 
 // NodeTimeout is the --node-timeout of a trial's nodes, unless Config.Flags sets another.
@@ -44,14 +41,8 @@ type Trial struct {
 	began  time.Time
 	world  *roam.World
 	load   roam.Load
-
-	subscribers []*roam.Subscriber
-	members     []*roam.Subscriber // the clients in the shared subscription
-	publishers  []*roam.Publisher
-	publishing  sync.WaitGroup // waits for the publishers' Run methods
-	receiving   sync.WaitGroup // waits for the Run methods of subscribers and members
-	stopClients context.CancelFunc
-	work        *work // nil without Config.Work
+	crowd  roam.Crowd
+	work   *work // nil without Config.Work
 
 	killed  map[verdict.Conn]bool // the processes that were killed
 	backups map[int]func()        // by node: a function that restores the latest backup of its data directory
@@ -96,43 +87,26 @@ func Start(t testing.TB, config Config) *Trial {
 // startClients starts the clients. The publishers start once all subscribers have subscribed.
 func (s *Trial) startClients() {
 	s.t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	s.stopClients = cancel
-	s.t.Cleanup(func() {
-		cancel()
-		s.publishing.Wait()
-		s.receiving.Wait()
-	})
+	c := &s.crowd
 	for i := range s.config.Subscribers {
-		s.subscribers = append(s.subscribers, roam.NewSubscriber(s.client("subscriber", i), byte(2-(i+i/s.config.Nodes)%2)))
+		c.Subscribers = append(c.Subscribers, roam.NewSubscriber(s.client("subscriber", i), byte(2-(i+i/s.config.Nodes)%2)))
 	}
 	for i := range members {
-		s.members = append(s.members, roam.NewMember(s.client("member", i)))
-	}
-	for _, r := range s.receivers() {
-		s.receiving.Go(func() { r.Run(ctx) })
-	}
-	for _, r := range s.receivers() {
-		select {
-		case <-r.Subscribed():
-		case <-time.After(kit.Patience):
-			s.t.Fatalf("a subscriber cannot subscribe: %v", r.History().Complaints)
-		}
+		c.Members = append(c.Members, roam.NewMember(s.client("member", i), "$share/group"))
 	}
 	for i := range s.config.Publishers {
 		client := s.client("publisher", i)
 		client.Wills = s.config.Publishers + i
-		p := roam.NewPublisher(client, i, s.config.Pace)
-		s.publishers = append(s.publishers, p)
-		s.publishing.Go(func() { p.Run(ctx) })
+		c.Publishers = append(c.Publishers, roam.NewPublisher(client, i, s.config.Pace))
+	}
+	s.t.Cleanup(c.Stop)
+	if err := c.Start(context.Background()); err != nil {
+		s.t.Fatal(err)
 	}
 }
 
 // members is the number of clients in the shared subscription.
 const members = 3
-
-// receivers returns the subscribers and the members of the shared subscription.
-func (s *Trial) receivers() []*roam.Subscriber { return slices.Concat(s.subscribers, s.members) }
 
 func (s *Trial) client(kind string, i int) roam.Config {
 	version := mqtt.V5

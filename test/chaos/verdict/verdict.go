@@ -83,6 +83,30 @@ type History struct {
 	Steady      bool                 // clients stay on their nodes, so while a connection lasts each message arrives exactly once, even at QoS 0
 }
 
+// Promised returns the messages that every subscriber must receive.
+func (h *History) Promised() (all []Message) {
+	for p := range h.Publishers {
+		for n, sent := range h.Publishers[p].Sent {
+			if sent.Promised() {
+				all = append(all, Message{uint16(p), uint32(n)})
+			}
+		}
+	}
+	return all
+}
+
+// Rewind is for a cluster that was restored to an earlier time. Only messages that were already acknowledged in the earlier records of the
+// publishers remain promised.
+func (h *History) Rewind(earlier []Publisher) {
+	for p := range earlier {
+		for n := range h.Publishers[p].Sent {
+			if n >= len(earlier[p].Sent) || earlier[p].Sent[n].Fate == Unanswered {
+				h.Publishers[p].Sent[n].Fate = Unanswered
+			}
+		}
+	}
+}
+
 // Report is the result of Judge.
 type Report struct {
 	Published, Acknowledged, Refused int // numbers of messages, not counting wills
