@@ -222,14 +222,12 @@ func (r *row) verdict() (kind, text string) {
 // preface has ' for the backquotes of Markdown.
 const preface = `# Conformance
 
-Each normative statement of MQTT 5.0 and MQTT 3.1.1 by its number, [MQTT-x.y.z-n], with what it asks for in a few words
-of ours, and the tests that hold FoxMQ to it. The page is written from the tests; 'make check' fails when it is out of
-date, when a statement has no row, or when the test of a row does not exist. To write it anew:
-'go test ./test/conformance -run TestRegister -update'.
+This page lists every normative statement of MQTT 5.0 and MQTT 3.1.1 by its number, [MQTT-x.y.z-n], with a short summary and the
+tests that check it. The page is generated from the tests: 'go test ./test/conformance -run TestRegister -update'. 'make check' fails
+if the page is out of date, if a statement has no row, or if a row names a test that does not exist.
 
-A test "chapter: script" is one of 'test/conformance', which speaks to running nodes packet by packet. It plays three
-times: on one node, on four nodes with all clients on one, and on four nodes with every connection on the next node. A
-test "package.TestName" is a Go test. A statement about the client has a test where the server shows what it does to a
-client that breaks it.
+A test named "chapter: script" is a script in 'test/conformance', which exchanges packets with running nodes. Each script runs three
+times: on one node, on four nodes with all clients on one of them, and on four nodes with each connection on the next node. A test named
+"package.TestName" is a Go test. A statement about clients has a test if the server visibly reacts to a client that violates it.
 
 `

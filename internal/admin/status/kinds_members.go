@@ -38,7 +38,7 @@ var memberKinds = []kind{{
 	title: "a node does not answer", remedy: "check its process and its log",
 }, {
 	name: "member_misbehaves", alert: "FoxMQMemberMisbehaves", severity: inspect.Critical,
-	title: "a member breaks the protocol", remedy: "examine that machine",
+	title: "a member breaks the protocol", remedy: "check whether that machine is compromised or faulty",
 	find: func(l *check) {
 		for _, p := range l.Peers {
 			if seen := l.PeerView(p.Member); l.breaksRules(&p, &seen) {
@@ -48,7 +48,7 @@ var memberKinds = []kind{{
 	},
 }, {
 	name: "member_throttled", alert: "FoxMQMemberThrottled", severity: inspect.Warning,
-	title: "a member connects or asks too often", remedy: "check whether it keeps crashing",
+	title: "a member connects or sends requests too often", remedy: "check whether it keeps crashing",
 	find: func(l *check) {
 		for _, p := range l.Peers {
 			seen, subject := l.PeerView(p.Member), member(p.Member)
@@ -77,7 +77,7 @@ var memberKinds = []kind{{
 	},
 }, {
 	name: "strangers", alert: "FoxMQStrangersAtClusterPort", severity: inspect.Info,
-	title: "strangers try the cluster's port", remedy: "block them with a firewall",
+	title: "unknown hosts try to connect to the cluster's port", remedy: "block them with a firewall",
 	find: func(l *check) {
 		if g := l.Gossip; g != nil {
 			l.reportGrowth("", g.Strangers+g.TurnedAway, 0, "attempts to connect at the cluster's port were refused")

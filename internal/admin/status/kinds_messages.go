@@ -47,7 +47,7 @@ var queueKinds = []kind{{
 	},
 }, {
 	name: "cluster_limit_near", alert: "FoxMQLimitNear", severity: inspect.Warning, cluster: true,
-	title: "a limit of the cluster is nearly reached", remedy: "remove what is not needed: this limit cannot be raised",
+	title: "a limit of the cluster is nearly reached", remedy: "reduce the usage, which foxmq quota list shows; this limit cannot be raised",
 	find: func(l *check) {
 		for _, limit := range l.Limits {
 			used := percent(limit.Used, limit.Max)
@@ -101,7 +101,7 @@ var bridgeKinds = []kind{{
 	}),
 }, {
 	name: "bridge_unfit", alert: "FoxMQBridgeCannotRun", severity: inspect.Warning, brief: true,
-	title: "the node cannot take a bridge", remedy: "fix the cause on this node; foxmq bridge list names it",
+	title: "the node cannot run a bridge", remedy: "fix the cause on this node; foxmq bridge list names it",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.Unfit, subject, "the node cannot take %s: %s", subject, b.Problem)
 	}),
@@ -119,7 +119,7 @@ var bridgeKinds = []kind{{
 	}),
 }, {
 	name: "bridge_set_aside", alert: "FoxMQBridgeRefused", severity: inspect.Warning, cluster: true,
-	title: "a bridge has set messages aside", remedy: "they are retained below $foxmq/refused/ for 7 days",
+	title: "a bridge has set messages aside", remedy: "see foxmq bridge refused list; they are kept below $foxmq/refused/ for 7 days",
 	find: eachBridge(func(l *check, b *bridge.Status, subject string) {
 		l.report(b.DeadLetters > 0, subject, "%s has set aside messages that the remote system refused: %d", subject, b.DeadLetters)
 	}),
@@ -139,7 +139,7 @@ var clientKinds = []kind{{
 	},
 }, {
 	name: "connections_near_limit", alert: "FoxMQLimitNear", severity: inspect.Warning,
-	title: "the node is near its limit on connections", remedy: "raise it, or send clients to other nodes",
+	title: "the node is near its limit on connections", remedy: "raise --max-connections, or send clients to other nodes",
 	find: func(l *check) {
 		used := l.use(limitConnections)
 		l.report(used >= nearLimit, "", "--%s is %d %% used", limitConnections, used)

@@ -51,7 +51,7 @@ var diskKinds = []kind{{
 	},
 }, {
 	name: "history_incomplete", alert: "FoxMQHistoryIncomplete", severity: inspect.Warning,
-	title: "history is given up", remedy: "check the disk; foxmq history show says what is left",
+	title: "parts of the history are lost", remedy: "check the disk; foxmq history show says what is left",
 	find: func(l *check) {
 		l.report(l.History.Low, "space", "old history is deleted early because the disk is nearly full")
 		l.reportGrowth("segments", l.History.Lost, 0, "segments of the history were damaged, or the disk did not keep up with them")
@@ -86,7 +86,7 @@ var nodeKinds = []kind{{
 	},
 }, {
 	name: "not_ready", alert: "FoxMQNotReady", severity: inspect.Critical, brief: true,
-	title: "the node is not ready", remedy: "if that lasts, see Health in docs/operations.md",
+	title: "the node is not ready", remedy: "if that lasts, see docs/troubleshooting.md",
 	find: func(l *check) {
 		told := l.Reason == reasonNoQuorum || l.Reason == reasonBehind || strings.HasPrefix(l.Reason, recovery.AllLost) ||
 			l.Node.Disk != "" || l.Node.Withdrawn != ""

@@ -9,7 +9,7 @@ var metrics = []metric{
 	{"Memory.Resident", "memory_resident_bytes", "Resident memory of the process; -1 if the system does not report it."},
 
 	{"Node.Members", "node_members", "Nodes in the address book."},
-	{"Node.Connected", "node_peers_connected", "Peers that messages can be sent to."},
+	{"Node.Connected", "node_peers_connected", "Other members to which this node is connected."},
 	{"Node.Quorum", "node_quorum", "Whether the node has a quorum (1), so that new messages can be ordered."},
 	{"Node.Round", "node_round", "Consensus round that the node is deciding."},
 	{"Node.Index", "node_applied_index", "Index of the last applied transaction."},
@@ -28,7 +28,7 @@ var metrics = []metric{
 
 	{"Node.Disputes", "node_disputes_total", "Votes in which members disagreed about the replicated state."},
 	{"Node.Double", "node_double_event", "Sequence number of an event that another process signed with this node's key; 0 if there is none."},
-	{"Node.Deaths", "node_own_deaths_total", "How often this node was declared dead."},
+	{"Node.Deaths", "node_own_deaths_total", "How often the other members declared this node dead, and ended its clients' connections."},
 	{"Node.Catchup", "node_catchup_percent", "Percentage fetched of the checkpoint or log with which the node catches up; 100 if none is being fetched."},
 
 	{"Node.Epoch", "node_epoch", "How often the cluster has gone through recovery, for example after nodes were restored from old copies."},
@@ -175,7 +175,7 @@ var metrics = []metric{
 	{"History.First", "history_first_index", "Lowest stream index in this node's history; 0 if it keeps none."},
 	{"History.Missing", "history_missing_indexes", "Stream indexes above the lowest one that are missing from this node's history."},
 	{"History.Low", "history_disk_low", "Whether old history is being deleted early because the disk is nearly full."},
-	{"History.Fetched", "history_fetched_indexes_total", "Indexes that were fetched from other members."},
+	{"History.Fetched", "history_fetched_indexes_total", "Stream indexes whose history was fetched from other members."},
 	{"History.Refused", "history_refused_segments_total", "History segments fetched from other members that failed verification."},
 	{"History.Lost", "history_lost_segments_total", "Segments that were damaged, or dropped because the disk did not keep up."},
 	{"History.LastErasure", "history_last_erasure_index", "Index at which a message was last erased; 0: none was."},
@@ -208,7 +208,7 @@ var peerMetrics = []metric{
 // nodePeerMetrics are the node's metrics of each peer. The label "peer" has its member number.
 var nodePeerMetrics = []metric{
 	{"Connected", "node_peer_connected", "Whether messages can be sent to the peer."},
-	{"Lag", "node_peer_lag_events", "Events that this node has created since the last one that the peer's own events refer to."},
+	{"Lag", "node_peer_lag_events", "Events of this node that the peer has not confirmed yet by referring to them in its own events."},
 	{"Delay", "node_peer_delay_seconds", "Estimated time that a message takes to the peer."},
 	{"Forks", "node_peer_forks_total", "Times that the peer signed two events with the same sequence number; a correct peer never does."},
 	{"BadSignatures", "node_peer_bad_signatures_total", "Events and votes from the peer that were refused because of a bad signature."},
@@ -216,7 +216,7 @@ var nodePeerMetrics = []metric{
 	{"Handed", "node_peer_handed_bytes_total", "Approximate bytes sent to the peer in answer to its requests for events."},
 	{"Again", "node_peer_handed_again_bytes_total", "Bytes of requested events that the peer had already been sent; a correct peer seldom asks twice."},
 	{"Unresponsive", "node_peer_unresponsive", "Whether the peer is connected, but has not kept up for the node timeout."},
-	{"Deaths", "node_deaths_total", "How often the peer was declared dead."},
+	{"Deaths", "node_deaths_total", "How often the other members declared the peer dead, and ended its clients' connections."},
 	{"Speaks", "node_peer_level", "Highest machine level that the peer's program supports; 0 if it is not known."},
 	{"ClockAhead", "node_peer_clock_ahead_seconds", "How far the peer's clock is ahead of this node's; absent if it is not known."},
 }

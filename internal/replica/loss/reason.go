@@ -61,27 +61,27 @@ var descriptions = [...]Description{
 		Remedy: "Read the dead letters from $queue/NAME.dead, or discard them with `foxmq queue remove NAME.dead`.",
 	},
 	QueueExpired: {
-		Name: "queue_expired", Fault: true, Cause: "A queue had no member for too long, and was removed with its messages.",
+		Name: "queue_expired", Fault: true, Cause: "A queue had no subscriber for too long, and was removed with its messages.",
 		Remedy: "Keep a worker subscribed, or use `foxmq queue set` with a longer --expiry.",
 	},
 	SessionFull: {
 		Name: "session_full", Fault: true, Cause: "A persistent session was full, and new messages for it were dropped.",
-		Remedy: "Have the client connect and read more often, or let it read the history instead.",
+		Remedy: "Connect the client more often, or let it read the history instead of queuing messages.",
 	},
 	GroupFull: {
-		Name: "group_full", Fault: true, Cause: "No member of a shared subscription could take its messages.",
-		Remedy: "Add members, or use a queue, which keeps messages while nobody can take them.",
+		Name: "group_full", Fault: true, Cause: "A shared subscription had no subscriber that could take its messages.",
+		Remedy: "Add subscribers, or use a queue, which keeps messages until a subscriber can take them.",
 	},
 	ClusterFull: {
 		Name: "cluster_full", Fault: true, Cause: "All sessions and queues together were at the cluster's limit, and new messages were dropped.",
 		Remedy: "Find the largest sessions and queues, and empty or remove them.",
 	},
 	RetainedFull: {
-		Name: "retained_full", Fault: true, Cause: "There was no room to retain wills or messages from a bridge.",
+		Name: "retained_full", Fault: true, Cause: "Wills or messages from a bridge were not retained, because retained messages were at their limit.",
 		Remedy: "Delete retained messages that are no longer needed.",
 	},
 	ClientSlow: {
-		Name: "client_slow", Fault: true, Cause: "A client read too slowly, and messages that waited for it were dropped.",
+		Name: "client_slow", Fault: true, Cause: "A client read too slowly, and messages queued for it were dropped.",
 		Remedy: "Use a persistent session at QoS 1, or raise --max-queued-messages, --max-queued-bytes or --max-queued-bytes-total.",
 	},
 	TooLarge: {
@@ -90,48 +90,48 @@ var descriptions = [...]Description{
 	},
 	PublishDenied: {
 		Name: "publish_denied", Fault: true, Cause: "Another broker's MQTT 3 bridge sent forbidden messages, which were acknowledged and dropped.",
-		Remedy: "Permit the topics for its user, or leave them out of that bridge.",
+		Remedy: "Allow that bridge's user to publish on these topics, or remove the topics from the bridge.",
 	},
 	RecipientChanged: {
-		Name: "recipient_changed", Fault: true, Cause: "Another user took over a client id, and the $to messages that waited for it were dropped.",
-		Remedy: "Give each user client ids of its own.",
+		Name: "recipient_changed", Fault: true, Cause: "Another user took over a client id, and the $to messages queued for that id were dropped.",
+		Remedy: "Do not let different users connect with the same client id.",
 	},
 	BridgeFull: {
 		Name: "bridge_full", Fault: true, AtMost: true, Cause: "A bridge's backlog reached its limit, and the oldest messages were not sent.",
-		Remedy: "Repair the other side, raise the bridge's limit, or set at-limit = \"refuse\".",
+		Remedy: "Repair the remote system, raise the bridge's limit, or set at-limit = \"refuse\".",
 	},
 	BridgeGap: {
 		Name: "bridge_gap", Fault: true, AtMost: true, Cause: "A bridge skipped messages that no node had on its disk any more.",
 		Remedy: "Keep enough disk space free, and let bridges catch up before you replace or restore all nodes.",
 	},
 	BridgeRefused: {
-		Name: "bridge_refused", Fault: true, Cause: "A bridge set aside messages that it could not pass on; they are deleted after 7 days.",
-		Remedy: "`foxmq bridge refused list` has the reasons; mend them, then `foxmq bridge refused resend`.",
+		Name: "bridge_refused", Fault: true, Cause: "A bridge set aside messages that it could not deliver; they are deleted after 7 days.",
+		Remedy: "Find the cause with `foxmq bridge refused list`, fix it, then run `foxmq bridge refused resend`.",
 	},
 	HistoryGap: {
-		Name: "history_gap", Fault: true, AtMost: true, Cause: "The history no longer had messages that a subscriber was about to read.",
-		Remedy: "Raise --keep-stream, or have the client read faster.",
+		Name: "history_gap", Fault: true, AtMost: true, Cause: "Messages were no longer in the history when a subscriber tried to read them.",
+		Remedy: "Raise --keep-stream, or make the client read faster.",
 	},
 	ShareFull: {
-		Name: "share_full", Fault: true, Cause: "A user held its whole share of the cluster's room, and new messages for it were dropped.",
-		Remedy: "Find who holds most with `foxmq quota list`, and empty or remove its sessions and queues.",
+		Name: "share_full", Fault: true, Cause: "A user's queued messages reached its share of the cluster's limit, and new ones were dropped.",
+		Remedy: "Find the user with `foxmq quota list`, and empty or remove its sessions and queues.",
 	},
 	QuotaFull: {
 		Name: "quota_full", Fault: true, Cause: "A user had reached its quota, and new messages for it were dropped.",
-		Remedy: "Have its clients read what waits, or raise the quota with `foxmq quota set`.",
+		Remedy: "Let the user's clients read their queued messages, or raise the quota with `foxmq quota set`.",
 	},
 	ShareRefused: {
-		Name: "share_reached", Fault: true, Refusal: true, Cause: "A user held its whole share of a pool, and was refused more.",
-		Remedy: "Find who holds most with `foxmq quota list`, and remove what is not needed.",
+		Name: "share_reached", Fault: true, Refusal: true, Cause: "Requests were refused because a user had reached its share of a limit.",
+		Remedy: "Check the usage with `foxmq quota list`, and remove unused sessions, queues or retained messages.",
 	},
 	QuotaRefused: {
-		Name: "quota_reached", Fault: true, Refusal: true, Cause: "A user had reached its quota, and was refused more.",
-		Remedy: "Remove what the user does not need, or raise the quota with `foxmq quota set`.",
+		Name: "quota_reached", Fault: true, Refusal: true, Cause: "Requests were refused because a user had reached its quota.",
+		Remedy: "Reduce the user's usage, or raise the quota with `foxmq quota set`.",
 	},
 
 	MessageExpired: {
 		Name: "message_expired", Cause: "Messages reached their Message Expiry Interval before they were delivered.",
-		Remedy: "Publish with a longer interval, or read sooner.",
+		Remedy: "Publish with a longer Message Expiry Interval, or let subscribers read sooner.",
 	},
 	SessionExpired: {
 		Name: "session_expired", Cause: "A persistent session expired while messages waited for it.",
@@ -147,11 +147,11 @@ var descriptions = [...]Description{
 	},
 	ReadDenied: {
 		Name: "read_denied", Cause: "Messages that were queued for a client were dropped because it may not read their topics.",
-		Remedy: "Permit the topics, or have the client subscribe only to what it may read.",
+		Remedy: "Allow the user to read these topics, or subscribe only to topics that it may read.",
 	},
 	ClientRefused: {
 		Name: "client_refused", Cause: "A subscriber answered messages with an error, and they were not sent again.",
-		Remedy: "Use a queue, which tries again and keeps what fails.",
+		Remedy: "Use a queue, which retries failed messages and then keeps them as dead letters.",
 	},
 	QueueRemoved: {
 		Name: "queue_removed", Cause: "An operator removed a queue with its messages, or its dead letters.",

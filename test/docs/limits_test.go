@@ -1,0 +1,42 @@
+package docs
+
+import (
+	"fmt"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+
+	"golang.org/x/text/language"
+	"golang.org/x/text/message"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/test/golden"
+)
+
+// TestClusterLimits fills in the values of replica.DefaultLimits on the page of limits. Each follows a comment with its field's name.
+func TestClusterLimits(t *testing.T) {
+	const path = "docs/reference/limits.md"
+	page := read(t, path)
+	for field, value := range reflect.ValueOf(replica.DefaultLimits).Fields() {
+		mark := "<!--" + field.Name + "-->"
+		if !strings.Contains(page, mark) {
+			t.Errorf("%s does not describe the limit %s", path, mark)
+		}
+		text := message.NewPrinter(language.English).Sprint(value.Int())
+		if strings.HasSuffix(field.Name, "Bytes") {
+			text = size(value.Int())
+		}
+		page = regexp.MustCompile(mark+`[\d,]*\d( \w?i?B)?`).ReplaceAllLiteralString(page, mark+text)
+	}
+	golden.Compare(t, root+"/"+path, page)
+}
+
+// size writes a number of bytes in the largest unit that divides it.
+func size(n int64) string {
+	units := []string{"B", "KiB", "MiB", "GiB"}
+	for len(units) > 1 && n%1024 == 0 {
+		n, units = n/1024, units[1:]
+	}
+	return fmt.Sprint(n, " ", units[0])
+}
