@@ -38,16 +38,20 @@ type Throttle struct {
 	Published atomic.Int64 // the number of messages that were ordered so far; the broker sets it after each batch
 
 	mu        sync.Mutex // held during a scan and the wait before it; guards the following fields
+	started   time.Time
 	usual     pace.Meter
 	spare     pace.Meter
 	seen      int64 // Published at the last scan
 	busyUntil int64 // readers are slowed down until this time: idleAfter after Published was last seen to change
 }
 
-// started is the time at which the Throttle's clock starts.
-var started = time.Now()
-
-func clock() int64 { return int64(time.Since(started)) }
+// clock returns the ns since the first scan. The caller holds mu.
+func (t *Throttle) clock() int64 {
+	if t.started.IsZero() {
+		t.started = time.Now()
+	}
+	return int64(time.Since(t.started))
+}
 
 // Scan calls the function scan as soon as the limit allows it, unless ctx ends first. That function returns how many messages and bytes it
 // has found. The function idle reports whether the node is idle. The argument persistent says whether the client's session is persistent.
@@ -55,18 +59,18 @@ func (t *Throttle) Scan(ctx context.Context, idle func() bool, l *Lag, persisten
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var budget *pace.Meter
-	for wait := time.Duration(0); budget == nil; budget, wait = t.choose(clock(), idle()) {
+	for wait := time.Duration(0); budget == nil; budget, wait = t.choose(t.clock(), idle()) {
 		if ctx.Err() != nil || wait > 0 && !pace.Sleep(ctx, wait) {
 			return
 		}
 	}
-	began := clock()
+	began := t.clock()
 	messages, bytes := scan()
 	sending := time.Duration(messages)*sendMessage + time.Duration(bytes)*sendByte
 	if persistent {
 		sending *= persistentFactor
 	}
-	t.charge(budget, began, (min(time.Duration(clock()-began), longestScan)+sending)/time.Duration(runtime.GOMAXPROCS(0)), l)
+	t.charge(budget, began, (min(time.Duration(t.clock()-began), longestScan)+sending)/time.Duration(runtime.GOMAXPROCS(0)), l)
 }
 
 // choose returns the budget that allows a scan now, or else nil and how long to wait. The caller holds mu.

@@ -1,0 +1,354 @@
+package lives
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/chaos/roam"
+	"github.com/foxmq/foxmq/test/chaos/verdict"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// clients is a set of clients of every sort, with topics of its own. It lasts until the cluster is restored to an earlier time or falls
+// idle; then the next set begins.
+type clients struct {
+	life  *life
+	name  string
+	world *roam.World
+	load  roam.Load
+
+	crowd   roam.Crowd // publishers with wills, subscribers, and a shared subscription
+	sleeper roam.Crowd // a subscriber that leaves before anything is published, and returns for the verdict
+
+	// These need machine level 6.
+	workers roam.Crowd // of a queue; each stays on its node, so the cluster itself must move their work
+	direct  roam.Crowd // a publisher and its recipient, by $to
+	reader  *record    // of the history; it goes from node to node
+	bridged *record    // what the bridge has sent to the webhook
+	reading *client.Subscriber
+}
+
+// slots is how many addresses clients know. Each leads to a present member, like a name in the DNS that the operator keeps current.
+const slots = 7
+
+func (l *life) dialMember(ctx context.Context, network, slot string) (net.Conn, error) {
+	i, err := strconv.Atoi(slot)
+	if err != nil {
+		return nil, err
+	}
+	members := l.present()
+	return l.outside.DialContext(ctx, network, members[i%len(members)].addr(mqttPort))
+}
+
+func (l *life) startClients() *clients {
+	c := &clients{life: l, name: fmt.Sprint("set", len(l.retired))}
+	l.clients = c // life.end stops them
+	var addrs []string
+	for i := range slots {
+		addrs = append(addrs, strconv.Itoa(i))
+	}
+	c.world, c.load = roam.NewWorld(addrs), roam.Load{Seed: l.rng.Uint64(), Root: "life/" + c.name}
+	c.world.Dial = l.dialMember
+	every := between(l.rng, time.Second, 2500*time.Millisecond)
+	l.logf("clients %s start, and publish every %v", c.name, every)
+
+	var starting sync.WaitGroup // together, so that their transactions share events
+	start := func(crowd *roam.Crowd) { starting.Go(func() { l.check(crowd.Start(l.ctx)) }) }
+	c.sleeper.Subscribers = []*roam.Subscriber{roam.NewSubscriber(c.config("sleeper"), 2)}
+	start(&c.sleeper)
+	if l.level >= level.Queues {
+		c.addWorkers()
+		start(&c.workers)
+		c.startReader()
+		c.startBridge()
+	}
+	starting.Wait()
+	c.sleeper.Stop()
+
+	const publishers = 3
+	for i := range publishers {
+		config := c.config(fmt.Sprint("publisher", i))
+		config.Wills = publishers + i
+		c.crowd.Publishers = append(c.crowd.Publishers, roam.NewPublisher(config, i, every))
+	}
+	for i := range 2 {
+		c.crowd.Subscribers = append(c.crowd.Subscribers, roam.NewSubscriber(c.config(fmt.Sprint("subscriber", i)), byte(1+i)))
+		c.crowd.Members = append(c.crowd.Members, roam.NewMember(c.config(fmt.Sprint("member", i)), "$share/"+c.name))
+	}
+	start(&c.crowd)
+	if l.level >= level.Queues {
+		recipient, sender := c.config("recipient"), c.config("sender")
+		recipient.Load.Root = "$to/" + recipient.Name
+		sender.Load, sender.Wills = recipient.Load, 1
+		c.direct.Subscribers = []*roam.Subscriber{roam.NewSubscriber(recipient, 2)}
+		c.direct.Publishers = []*roam.Publisher{roam.NewPublisher(sender, 0, every)}
+		start(&c.direct)
+	}
+	starting.Wait()
+	l.sleep(between(l.rng, 0, 2*every))
+	return c
+}
+
+func (c *clients) config(name string) roam.Config {
+	rng := c.life.rng
+	return roam.Config{
+		Name: c.name + "-" + name, World: c.world, Load: c.load, Version: pick(rng, mqtt.V5, mqtt.V311), Seed: rng.Uint64(),
+		Hop: 40 * time.Second, Home: rng.IntN(slots),
+	}
+}
+
+// workers is how many workers the queue has. The first members have one each.
+const workers = 4
+
+func (c *clients) addWorkers() {
+	for i := range workers {
+		config := c.config(fmt.Sprint("worker", i))
+		config.Home, config.Stay = i, true
+		c.workers.Members = append(c.workers.Members, roam.NewMember(config, "$queue/"+c.name))
+	}
+}
+
+// record is what a receiver that is no roam.Subscriber has got.
+type record struct {
+	load roam.Load
+	mu   sync.Mutex
+	got  verdict.Subscriber // guarded by mu
+}
+
+func (r *record) add(payload []byte, qos byte) {
+	m, err := r.load.Parse(payload)
+	if err != nil {
+		r.complain(err.Error())
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.got.Got = append(r.got.Got, verdict.Delivery{Message: m, QoS: qos})
+}
+
+func (r *record) complain(text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.got.Complaints = append(r.got.Complaints, text)
+}
+
+func (r *record) history() verdict.Subscriber {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return verdict.Subscriber{Name: r.got.Name, QoS: 2, Got: slices.Clone(r.got.Got), Complaints: slices.Clone(r.got.Complaints)}
+}
+
+func (r *record) hasAll(messages []verdict.Message) bool {
+	got := r.history().Got
+	return !slices.ContainsFunc(messages, func(m verdict.Message) bool {
+		return !slices.ContainsFunc(got, func(d verdict.Delivery) bool { return d.Message == m })
+	})
+}
+
+// startReader starts a reader of the history. It has no session, and continues from its position on whichever node it reaches.
+func (c *clients) startReader() {
+	l, rng := c.life, c.life.newRand()
+	c.reader = &record{load: c.load, got: verdict.Subscriber{Name: "the reader of the history"}}
+	from := strconv.FormatUint(l.index(), 10)
+	c.reading = client.NewSubscriber(client.Link{
+		Dial: func(ctx context.Context) (net.Conn, error) {
+			return l.dialMember(ctx, "tcp", strconv.Itoa(rng.IntN(slots)))
+		},
+		Options: client.Options{KeepAlive: 5},
+	}, client.Feed{Filters: []mqtt.Subscription{{Filter: c.load.Filter(), QoS: 2}}, From: from})
+	go func() {
+		for {
+			m, err := c.reading.Next(l.ctx)
+			if err != nil {
+				c.reader.complain(err.Error())
+				return
+			}
+			if m.Gap {
+				c.reader.complain("it is told of a gap")
+			}
+			c.reader.add(m.Payload, m.QoS)
+			m.Ack()
+		}
+	}()
+}
+
+// index returns the index of the latest transaction that the first member has applied.
+func (l *life) index() (index uint64) {
+	l.await("a node tells its index", readyWithin, func() error {
+		s, err := l.present()[0].status()
+		index = s.Node.Stream.Index
+		return err
+	})
+	return index
+}
+
+const (
+	webhookAddr = "10.0.1.1:80"
+	bridgeFile  = "[[bridge]]\nname = 'hook'\nout = [{ filter = 'life/#' }]\nwebhook = { url = 'http://" + webhookAddr + "', batch = true }\n"
+)
+
+// webhook is the remote system of the cluster's bridge.
+type webhook struct {
+	records sync.Map // a *record for the name of each set of clients
+}
+
+func (w *webhook) ServeHTTP(answer http.ResponseWriter, r *http.Request) {
+	var messages []struct {
+		Topic, Payload string
+		Encoding       string `json:"payload_encoding"`
+	}
+	if err := json.NewDecoder(r.Body).Decode(&messages); err != nil {
+		http.Error(answer, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	for _, m := range messages {
+		payload := []byte(m.Payload)
+		if m.Encoding == "base64" {
+			payload, _ = base64.StdEncoding.DecodeString(m.Payload) // record.add notices a damaged payload
+		}
+		if to, ok := w.records.Load(strings.Split(m.Topic, "/")[1]); ok {
+			to.(*record).add(payload, 1)
+		}
+	}
+}
+
+// startBridge has the cluster send all messages to a webhook.
+func (c *clients) startBridge() {
+	l := c.life
+	if l.hook == nil {
+		l.hook = &webhook{}
+		listener, err := l.outside.Listen(l.ctx, "tcp", webhookAddr)
+		l.check(err)
+		go func() { _ = (&http.Server{Handler: l.hook, ReadHeaderTimeout: time.Minute}).Serve(listener) }()
+		l.await("the bridge is configured", readyWithin, func() error {
+			_, err := l.present()[0].request("PUT /v1/bridges/config", map[string]string{"toml": bridgeFile})
+			return err
+		})
+	}
+	c.bridged = &record{load: c.load, got: verdict.Subscriber{Name: "the bridge"}}
+	l.hook.records.Store(c.name, c.bridged)
+}
+
+// stop disconnects all clients. It does nothing if c is nil.
+func (c *clients) stop() {
+	if c == nil {
+		return
+	}
+	for _, crowd := range []*roam.Crowd{&c.crowd, &c.sleeper, &c.workers, &c.direct} {
+		crowd.Stop()
+	}
+	if c.reading != nil {
+		c.reading.Close()
+	}
+}
+
+// worked reports whether the queue's workers and the bridge have got all of these messages.
+func (c *clients) worked(messages []verdict.Message) bool {
+	return c.bridged == nil || c.workers.Received(messages) && c.bridged.hasAll(messages)
+}
+
+// finishClients lets the clients finish their work, and judges what they have seen.
+func (l *life) finishClients() {
+	c := l.clients
+	c.drain()
+	c.finish()
+}
+
+// drain stops the publishers, waits until all that was acknowledged has arrived, and judges all but the sleeper.
+func (c *clients) drain() {
+	l := c.life
+	var draining sync.WaitGroup
+	for _, crowd := range []*roam.Crowd{&c.crowd, &c.direct} {
+		draining.Go(func() {
+			if err := crowd.Drain(); err != nil {
+				l.logf("%v", err)
+				defer l.errorf("%v", err) // unless the verdict says more
+				l.describe()
+				c.judge("clients", crowd.History())
+			}
+		})
+	}
+	draining.Wait()
+	promised := c.crowd.History().Promised()
+	if !kit.Comes(kit.Patience, func() bool { return c.worked(promised) && (c.reader == nil || c.reader.hasAll(promised)) }) {
+		l.describe()
+	}
+	l.sleep(time.Second) // for duplicates, and for messages that were not acknowledged
+
+	h := c.crowd.History()
+	if c.reader != nil {
+		h.Subscribers = append(h.Subscribers, c.reader.history())
+		c.judge("queue", &verdict.History{Publishers: h.Publishers, Members: c.workers.History().Members})
+		c.judge("bridge", &verdict.History{Publishers: h.Publishers, Members: []verdict.Subscriber{c.bridged.history()}})
+		c.judge("direct", c.direct.History())
+	}
+	c.judge("clients", h)
+	c.stop()
+}
+
+// finish wakes the sleeper, and judges what it gets and what the nodes retain. The other clients have been stopped. If the cluster was
+// restored to an earlier time, the arguments are the publishers' records of that time.
+func (c *clients) finish(earlier ...verdict.Publisher) {
+	l := c.life
+	l.clients, l.retired = nil, append(l.retired, c)
+	h := c.crowd.History()
+	h.Rewind(earlier)
+	h.Members = nil
+	if earlier != nil {
+		c.judgeSafety(c.crowd.History())
+		h.Subscribers = nil
+	}
+	l.check(c.sleeper.Start(l.ctx))
+	promised, sleeper := h.Promised(), c.sleeper.Subscribers[0]
+	if !kit.Comes(kit.Patience, func() bool { return c.sleeper.Received(promised) && (c.bridged == nil || c.bridged.hasAll(promised)) }) {
+		l.describe()
+	}
+	for got := -1; got < len(sleeper.History().Got); l.sleep(2 * time.Second) { // the rest, which was not promised
+		got = len(sleeper.History().Got)
+	}
+	var nodes []int
+	for i := range l.present() {
+		nodes = append(nodes, i)
+	}
+	l.check(c.world.AskRetained(nodes, c.load, h))
+	c.sleeper.Stop()
+	h.Subscribers = append([]verdict.Subscriber{sleeper.History()}, h.Subscribers...)
+	c.judge("sleeper", h)
+	if c.bridged != nil {
+		c.judge("bridge", &verdict.History{Publishers: h.Publishers, Members: []verdict.Subscriber{c.bridged.history()}})
+	}
+}
+
+// judgeSafety judges clients that were interrupted, and so may lack messages.
+func (c *clients) judgeSafety(h *verdict.History) {
+	c.judge("interrupted", h, verdict.Lost, verdict.Unequal)
+}
+
+// judge fails the life if the history has a fault, unless it is of a kind that is excused.
+func (c *clients) judge(what string, h *verdict.History, excused ...string) {
+	faults := slices.DeleteFunc(h.Judge().Faults, func(fault string) bool {
+		kind, _, _ := strings.Cut(fault, ":")
+		return slices.Contains(excused, kind)
+	})
+	if len(faults) == 0 {
+		return
+	}
+	text, err := json.Marshal(h)
+	c.life.check(err)
+	c.life.check(os.WriteFile(filepath.Join(c.life.dir, c.name+"-"+what+".json"), text, 0o600))
+	c.life.fatalf("%s, %s:\n%s", c.name, what, strings.Join(faults, "\n"))
+}

@@ -1,0 +1,221 @@
+package lives
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/platform"
+	"github.com/foxmq/foxmq/internal/store/vfs"
+	"github.com/foxmq/foxmq/internal/util/clock"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// The ports of each host.
+const (
+	mqttPort   = 1883
+	adminPort  = 9883
+	gossipPort = 19793
+)
+
+// host is a machine with one node. Each key gets its own host, so a member that replaces another one has a new address.
+type host struct {
+	life *life
+	name string
+	ip   netip.Addr
+	key  *ecdsa.PrivateKey
+	dir  string // the configuration directory, with the data directory in it
+	disk *disk
+
+	skew    atomic.Int64  // how far the system's clock is ahead, in ns
+	level   atomic.Uint64 // the highest machine level of the installed program
+	leaving atomic.Bool   // the operator has proposed to remove the member
+	removed atomic.Bool   // the node has stopped because it was removed
+
+	// busy is a lock. A fault that stops the process holds it, and only the holder uses the following fields.
+	busy    chan struct{}
+	process *process // nil: the node does not run
+	boot    int      // how often the machine has lost power
+	booted  time.Time
+	copy    string // the latest copy of the data directory; "": none
+}
+
+// process is a run of the program, from its start until it is killed or stopped.
+type process struct {
+	sockets *sockets
+	die     context.CancelFunc // from then on, nothing that the process does has an effect
+	stop    context.CancelFunc // as SIGTERM does
+	done    chan struct{}
+}
+
+func (l *life) newHost(supports uint64) *host {
+	key, err := addressbook.NewKey()
+	l.check(err)
+	number := len(l.hosts)
+	h := &host{
+		life: l, name: fmt.Sprint("host", number), ip: netip.AddrFrom4([4]byte{10, 0, 0, byte(number + 1)}), key: key,
+		disk: &disk{syncTime: between(l.rng, 200*time.Microsecond, 5*time.Millisecond), files: map[string]*durable{}},
+		busy: make(chan struct{}, 1), booted: time.Now(),
+	}
+	h.dir = filepath.Join(l.dir, h.name)
+	h.level.Store(supports)
+	h.skew.Store(int64(between(l.rng, -50*time.Millisecond, 50*time.Millisecond)))
+	l.hosts = append(l.hosts, h)
+	return h
+}
+
+func (h *host) String() string          { return h.name }
+func (h *host) addr(port uint16) string { return netip.AddrPortFrom(h.ip, port).String() }
+func (h *host) dataDir() string         { return filepath.Join(h.dir, "data") }
+
+// permissions lets anonymous clients do everything, including sending to one client.
+const permissions = `default = "allow"
+[[permissions.'*'.topic]]
+filter = "$to/#"
+allowed = ["publish", "subscribe"]
+`
+
+// install writes the configuration directory.
+func (h *host) install(book *addressbook.Book) {
+	h.life.check(addressbook.Write(h.dir, book, []*ecdsa.PrivateKey{h.key}, false))
+	h.life.check(os.WriteFile(filepath.Join(h.dir, "permissions.toml"), []byte(permissions), 0o600))
+}
+
+// lock waits until no other fault uses the host, and returns the function that unlocks it.
+func (h *host) lock() (unlock func()) {
+	h.busy <- struct{}{}
+	return func() { <-h.busy }
+}
+
+// start starts the program, unless the node was removed.
+func (h *host) start() {
+	if h.removed.Load() {
+		return
+	}
+	alive, die := context.WithCancel(context.Background())
+	running, stop := context.WithCancel(alive)
+	p := &process{sockets: &sockets{network: h.life.network, ip: h.ip}, die: die, stop: stop, done: make(chan struct{})}
+	h.process = p
+	boot, booted := fmt.Sprint(h.name, "-", h.boot), h.booted
+	machine := platform.Platform{
+		Network: p.sockets, FS: processFS{vfs.OS(), h.disk, alive}, Boot: boot,
+		Clock: func() clock.Moment {
+			return clock.Moment{Wall: time.Now().UnixNano() + h.skew.Load(), Boot: boot, Uptime: int64(time.Since(booted))}
+		},
+	}
+	o := h.life.options
+	o.Dir, o.DataDir, o.MQTTAddr, o.AdminAddr = h.dir, h.dataDir(), h.addr(mqttPort), h.addr(adminPort)
+	o.Logger = slog.New(slog.NewTextHandler(&nodeLog{h, alive}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
+	go func() {
+		defer close(p.done)
+		for again := true; again; again = again && pace.Sleep(running, time.Second) {
+			machine.Level = h.level.Load()
+			s, err := foxmq.New(o)
+			if err == nil {
+				err = s.Run(platform.With(running, machine))
+			}
+			p.sockets.closeAll()
+			again = running.Err() == nil && h.restartsAfter(err)
+		}
+	}()
+}
+
+// restartsAfter handles a node that has ended by itself, as a supervisor and an operator would. Other ends fail the life.
+func (h *host) restartsAfter(err error) bool {
+	h.life.logf("%s has ended: %v", h, err)
+	switch {
+	case errors.Is(err, foxmq.ErrRemoved) && h.leaving.Load():
+		h.removed.Store(true)
+		return false
+	case errors.Is(err, syscall.ENOSPC):
+		return true
+	case h.level.Load() < level.Highest && h.life.upgraded.Load() && needsNewerProgram(err):
+		h.level.Store(level.Highest)
+		return true
+	}
+	h.life.errorf("%s has ended by itself: %v", h, err)
+	return false
+}
+
+// terminate stops the node as SIGTERM does.
+func (h *host) terminate() {
+	if p := h.process; p != nil {
+		p.stop()
+		h.awaitEnd()
+		p.die()
+	}
+}
+
+// stopWithin is how long a node may take to stop. It is longer than a disk hangs.
+const stopWithin = 2 * time.Minute
+
+func (h *host) awaitEnd() {
+	select {
+	case <-h.process.done:
+		h.process = nil
+	case <-time.After(stopWithin):
+		h.life.fatalf("%s does not stop; see %s", h, writeStacks(h.life.dir))
+	}
+}
+
+// kill ends the nodes at one instant, as SIGKILL does. Their goroutines have to run their shutdown code, but it has no effect: their
+// sockets and disks refuse it, and their directories are put back as they were. The image of a directory consists of hard links. That
+// suffices, since the node replaces its other files by renaming, and changes the state file only after a write to the log's disk.
+func (l *life) kill(hosts ...*host) {
+	var dying []*host
+	l.atRest(func() {
+		for _, h := range hosts {
+			if h.process != nil {
+				l.check(cloneTree(h.dir, h.dir+".image", os.Link))
+				dying = append(dying, h)
+			}
+		}
+		for _, h := range dying {
+			h.process.sockets.dead.Store(true) // first, since the following steps wake goroutines
+		}
+		for _, h := range dying {
+			h.process.die()
+			h.process.sockets.closeAll()
+		}
+	})
+	for _, h := range dying {
+		h.awaitEnd()
+		l.check(errors.Join(os.RemoveAll(h.dir), os.Rename(h.dir+".image", h.dir)))
+	}
+}
+
+// losePower kills the nodes at one instant, and destroys some of what their disks have not synced.
+func (l *life) losePower(rng *rand.Rand, hosts ...*host) {
+	l.kill(hosts...)
+	for _, h := range hosts {
+		l.check(h.disk.losePower(rng))
+		h.boot, h.booted = h.boot+1, time.Now()
+	}
+}
+
+// wipe removes the data directory of a node that does not run.
+func (h *host) wipe() { h.life.check(os.RemoveAll(h.dataDir())) }
+
+// takeCopy copies the data directory at one instant, as a snapshot of the file system does.
+func (h *host) takeCopy() {
+	h.copy = h.dir + ".copy"
+	h.life.atRest(func() { h.life.check(errors.Join(os.RemoveAll(h.copy), cloneTree(h.dataDir(), h.copy, copyFile))) })
+}
+
+// rollBack replaces the data directory of a node that does not run by its copy.
+func (h *host) rollBack() {
+	h.wipe()
+	h.life.check(cloneTree(h.copy, h.dataDir(), copyFile))
+}

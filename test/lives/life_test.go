@@ -1,0 +1,283 @@
+package lives
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/test/cluster"
+)
+
+// readyWithin is how long after the end of a storm's last fault all nodes must be ready. Clients then get kit.Patience to be served.
+const readyWithin = time.Minute
+
+// life is one cluster, with its machines, clients and operator.
+type life struct {
+	t      *testing.T
+	seed   uint64
+	dir    string
+	began  time.Time
+	ctx    context.Context // ends at the first failure
+	cancel context.CancelFunc
+
+	options  foxmq.Options // what all nodes have in common
+	network  *network
+	outside  *sockets // of the clients, the operator and the webhook
+	operator *http.Client
+	resting  chan struct{} // a lock, held while atRest runs
+
+	upgraded atomic.Bool // the new program has been installed on some host
+	mayFork  atomic.Bool // a member has lost events that it signed, and no recovery keeps it from signing others instead
+	members  atomic.Pointer[[]*host]
+
+	// Only the directing goroutine changes these fields, and only while no fault runs.
+	rng      *rand.Rand
+	hosts    []*host // all that there ever were
+	founding *addressbook.Book
+	list     *membership.List
+	level    uint64 // the cluster's machine level after the last storm
+	clients  *clients
+	retired  []*clients // earlier sets of clients
+	storms   []string
+
+	mu      sync.Mutex
+	log     *os.File                 // guarded by mu
+	awaited map[string]chan struct{} // see logged; guarded by mu
+	hook    *webhook
+}
+
+func newLife(t *testing.T, dir string, seed uint64) *life {
+	l := &life{
+		t: t, seed: seed, dir: dir, began: time.Now(), rng: rand.New(rand.NewPCG(seed, 0)),
+		resting: make(chan struct{}, 1), awaited: map[string]chan struct{}{},
+	}
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	var err error
+	if l.log, err = os.Create(filepath.Join(dir, "life.log")); err != nil {
+		t.Fatal(err)
+	}
+	l.network = newNetwork(l.newRand(), time.Millisecond*pick[time.Duration](l.rng, 2, 20, 40, 40, 60, 60, 80, 80))
+	l.outside = &sockets{network: l.network, ip: netip.MustParseAddr("10.0.1.1")}
+	l.operator = &http.Client{Transport: &http.Transport{DialContext: l.outside.DialContext}}
+	l.options = foxmq.Options{
+		AllowAnonymousLogin: true, AdminToken: adminToken, KeepStream: "30d", LevelDelay: 2 * time.Second,
+		Durability: pick(l.rng, "flush", "flush", "sync"), NodeTimeout: pick(l.rng, 2*time.Second, 4*time.Second, 10*time.Second),
+		ConnectTimeout: 3 * time.Second, QuorumTimeout: pick(l.rng, 0, 0, 5*time.Second),
+	}
+	return l
+}
+
+// live founds the cluster, lets its storms happen, and judges what the clients have seen.
+func (l *life) live() {
+	storms := l.drawStorms()
+	l.found(storms[0])
+	for _, s := range storms {
+		if l.clients == nil {
+			l.clients = l.startClients()
+		}
+		l.weather(s)
+	}
+	if l.clients == nil {
+		l.clients = l.startClients()
+	}
+	l.finishClients()
+	l.awaitOneStream()
+	l.t.Logf("%d nodes, %v virtual: %s", len(l.founding.Members), time.Since(l.began).Round(time.Second), strings.Join(l.storms, ", "))
+}
+
+// found starts a new cluster that suits its first storm.
+func (l *life) found(first *stormKind) {
+	size, supports := max(first.members, pick(l.rng, 1, 2, 3, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 5, 7)), uint64(level.Highest)
+	if first.name == "upgrade" {
+		supports = pick[uint64](l.rng, level.First, level.Queues)
+	}
+	l.founding = &addressbook.Book{}
+	for range size {
+		h := l.newHost(supports)
+		l.founding.Members = append(l.founding.Members, addressbook.Member{Key: &h.key.PublicKey, Addr: h.addr(gossipPort)})
+	}
+	l.logf("seed %d: %d members at level %d, %v apart, durability %s, node timeout %v, quorum timeout %v", l.seed, size, supports,
+		l.network.delay, l.options.Durability, l.options.NodeTimeout, l.options.QuorumTimeout)
+	l.list = identity.ListOf(l.founding)
+	l.members.Store(new(l.hosts))
+	for _, h := range l.hosts {
+		h.install(l.founding)
+		h.start()
+		l.sleep(between(l.rng, 0, 100*time.Millisecond))
+	}
+	l.awaitLevel(supports)
+	l.awaitReady()
+}
+
+// present returns the hosts of the present members.
+func (l *life) present() []*host { return *l.members.Load() }
+
+// tolerated returns how many of so many members may be faulty.
+func tolerated(members int) int { return (members - 1) / 3 }
+
+// awaitAll waits until a check passes for each member.
+func (l *life) awaitAll(what string, check func(*host) error) {
+	ends := time.Now().Add(readyWithin)
+	for _, h := range l.present() {
+		l.await(what, time.Until(ends), func() error { return check(h) })
+	}
+}
+
+// await repeats a check until it passes, and fails the life with its last error if that takes too long.
+func (l *life) await(what string, within time.Duration, check func() error) {
+	for began := time.Now(); ; l.sleep(min(100*time.Millisecond+time.Since(began)/8, time.Second)) {
+		err := check()
+		if err == nil {
+			return
+		}
+		if time.Since(began) > within && l.ctx.Err() == nil {
+			l.describe()
+			l.fatalf("waited in vain until %s: %v", what, err)
+		}
+	}
+}
+
+func (l *life) awaitReady() { l.awaitAll("all nodes are ready", (*host).ready) }
+
+// awaitStatus waits until a condition holds for the status of each member.
+func (l *life) awaitStatus(what string, holds func(cluster.Status) bool) {
+	l.awaitAll(what, func(h *host) error {
+		s, err := h.status()
+		if err == nil && !holds(s) {
+			err = fmt.Errorf("%s: %+v", h, s.Node)
+		}
+		return err
+	})
+}
+
+func (l *life) awaitLevel(want uint64) {
+	l.awaitStatus(fmt.Sprint("the cluster is at level ", want), func(s cluster.Status) bool { return s.Node.Level.Level == want })
+	l.level = want
+}
+
+// awaitOneStream waits until all members have applied the same stream, and checks that none has seen another one misbehave.
+func (l *life) awaitOneStream() {
+	l.await("all nodes are at one index", readyWithin, func() error {
+		hashes := map[uint64]string{}
+		for _, h := range l.present() {
+			s, err := h.status()
+			if err != nil {
+				return err
+			}
+			at := s.Node.Stream
+			if other, ok := hashes[at.Index]; ok && other != at.Hash {
+				l.fatalf("the streams of two nodes differ at index %d", at.Index)
+			}
+			hashes[at.Index] = at.Hash
+			for _, p := range s.Peers {
+				if p.Malformed+p.Breaches > 0 && !l.mayFork.Load() {
+					l.fatalf("%s reports a misbehaving peer: %+v", h, p)
+				}
+			}
+		}
+		if len(hashes) > 1 {
+			return fmt.Errorf("they are at %v", hashes)
+		}
+		return nil
+	})
+}
+
+// describe logs the status of each node, and saves the stacks of all goroutines.
+func (l *life) describe() {
+	for _, h := range l.hosts {
+		status, err := h.request("GET /status", nil)
+		l.logf("ready: %v; status: %v", h.ready(), errors.Join(err, os.WriteFile(h.dir+".json", status, 0o600)))
+	}
+	writeStacks(l.dir)
+}
+
+// end stops all that still runs.
+func (l *life) end() {
+	l.cancel()
+	for _, c := range append(l.retired, l.clients) {
+		c.stop()
+	}
+	for _, h := range l.hosts {
+		if p := h.process; p != nil {
+			p.die()
+			p.sockets.dead.Store(true)
+			p.sockets.closeAll()
+		}
+	}
+	l.outside.closeAll()
+	time.Sleep(stopWithin) // lets the last timers fire
+	if err := l.log.Close(); err != nil {
+		l.t.Error(err)
+	}
+}
+
+// atRest calls f while all other goroutines of the life are blocked, so that f sees the files as they are at one instant.
+func (l *life) atRest(f func()) {
+	l.resting <- struct{}{}
+	defer func() { <-l.resting }()
+	synctest.Wait()
+	f()
+}
+
+// errorf fails the life. Its goroutines end when they next sleep.
+func (l *life) errorf(format string, args ...any) {
+	if l.ctx.Err() == nil {
+		l.logf("FAILED: "+format, args...)
+		l.t.Errorf("%s: %s", strings.Join(l.storms, ", "), fmt.Sprintf(format, args...))
+		l.cancel()
+	}
+}
+
+// fatalf fails the life and ends the calling goroutine, which must be the directing one or that of a fault.
+func (l *life) fatalf(format string, args ...any) {
+	l.errorf(format, args...)
+	runtime.Goexit()
+}
+
+func (l *life) check(err error) {
+	if err != nil {
+		l.fatalf("%v", err)
+	}
+}
+
+// sleep lets virtual time pass. It ends the calling goroutine if the life has failed.
+func (l *life) sleep(d time.Duration) {
+	if !pace.Sleep(l.ctx, d) || l.ctx.Err() != nil {
+		runtime.Goexit()
+	}
+}
+
+// newRand returns a source of random numbers for another goroutine.
+func (l *life) newRand() *rand.Rand { return rand.New(rand.NewPCG(l.rng.Uint64(), 0)) }
+
+func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
+
+func between(rng *rand.Rand, least, most time.Duration) time.Duration {
+	return least + time.Duration(rng.Int64N(int64(most-least)+1))
+}
+
+// shuffled returns the hosts in a random order.
+func shuffled(rng *rand.Rand, hosts []*host) (order []*host) {
+	for _, i := range rng.Perm(len(hosts)) {
+		order = append(order, hosts[i])
+	}
+	return order
+}

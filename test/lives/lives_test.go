@@ -1,0 +1,155 @@
+// Package lives runs whole servers in virtual time (testing/synctest). A life is one cluster from its founding to its end: a seed
+// draws the cluster, its clients, and a few storms of faults. docs/internals/lives.md says what is checked.
+//
+// The servers are the ones that ship, with real QUIC, MQTT and HTTP. Only their platform is replaced: network_test.go has the network,
+// disk_test.go the disks, and host_test.go the machines. life_test.go directs a life, the storm*_test.go files have the faults,
+// clients_test.go has the clients and their verdict, and operator_test.go uses the API.
+//
+// # Concurrency
+//
+// One goroutine directs a life, and starts a goroutine for each fault of a storm. Virtual time stands still while any goroutine waits
+// for a sync.Mutex, so no mutex may be held while time passes. Such locks are channels.
+package lives
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+	"runtime/pprof"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the seed of the first life; the following lives count up from it")
+	lifeCount = flag.Int("lives", 15, "how many lives to run, unless -minutes is set")
+	minutes   = flag.Float64("minutes", 0, "start new lives for so long")
+	sameSeed  = flag.Bool("same", false, "give all lives the same seed, to repeat a failure")
+	onlyStorm = flag.String("storm", "", "draw only storms of this kind")
+	keepAll   = flag.Bool("keep", false, "also keep the directories of lives that pass")
+)
+
+// TestLives runs lives on all processors. With -failfast it starts no life after the first failure.
+func TestLives(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a life needs little memory, and collecting it less often saves processor time
+	began := time.Now()
+	var started, failed atomic.Int64
+	more := func(number int64) bool {
+		switch {
+		case t.Failed() && flag.Lookup("test.failfast").Value.String() == "true":
+			return false
+		case *minutes > 0:
+			return time.Since(began).Minutes() < *minutes
+		}
+		return number < int64(*lifeCount)
+	}
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for number := started.Add(1) - 1; more(number); number = started.Add(1) - 1 {
+				seed := *firstSeed
+				if !*sameSeed {
+					seed += uint64(number)
+				}
+				if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runLife(t, seed) }) {
+					failed.Add(1)
+				}
+			}
+			started.Add(-1)
+		})
+	}
+	workers.Wait()
+	took := time.Since(began)
+	t.Logf("%d lives in %v, %.0f an hour; %d failed", started.Load(), took.Round(time.Second), float64(started.Load())/took.Hours(), failed.Load())
+}
+
+// runLife runs one life in a bubble of virtual time. If it fails, its directory is kept: runs do not repeat exactly.
+func runLife(t *testing.T, seed uint64) {
+	dir, err := os.MkdirTemp(scratchDir(), fmt.Sprintf("foxmq-life-%d-", seed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if problem := recover(); problem != nil { // synctest panics if goroutines outlive the bubble
+			writeStacks(dir)
+			t.Errorf("%v", problem)
+		}
+		if t.Failed() || *keepAll {
+			t.Logf("log, data directories and the clients' records are in %s; repeat with -seed %d -same", dir, seed)
+		} else if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	}()
+	var beats atomic.Int64
+	defer watch(dir, &beats)()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLife(t, dir, seed)
+		defer l.end()
+		done := make(chan struct{})
+		go func() {
+			defer close(done) // also after life.fatalf
+			l.live()
+		}()
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(time.Second):
+				beats.Add(1)
+			}
+		}
+	})
+}
+
+// scratchDir prefers a file system in memory, where syncing takes no real time.
+func scratchDir() string {
+	const memory = "/dev/shm"
+	if info, err := os.Stat(memory); err == nil && info.IsDir() && os.Getenv("TMPDIR") == "" {
+		return memory
+	}
+	return os.TempDir()
+}
+
+// frozenAfter is how long in real time one second of virtual time may take.
+const frozenAfter = 2 * time.Minute
+
+// watch ends the process with the stacks of all goroutines if beats stops rising. That happens if a goroutine spins, or waits for a
+// mutex whose holder waits for time to pass.
+func watch(dir string, beats *atomic.Int64) (stop func()) {
+	stopped := make(chan struct{})
+	go func() {
+		for last := int64(-1); ; {
+			now := beats.Load()
+			if now == last {
+				panic("virtual time stands still; the stacks of all goroutines are in " + writeStacks(dir))
+			}
+			last = now
+			select {
+			case <-stopped:
+				return
+			case <-time.After(frozenAfter):
+			}
+		}
+	}()
+	return func() { close(stopped) }
+}
+
+// writeStacks writes the stacks of all goroutines to a file, and returns its path or the error.
+func writeStacks(dir string) string {
+	f, err := os.Create(filepath.Join(dir, "stacks.txt"))
+	if err != nil {
+		return err.Error()
+	}
+	defer f.Close()
+	if err := pprof.Lookup("goroutine").WriteTo(f, 2); err != nil {
+		return err.Error()
+	}
+	return f.Name()
+}

@@ -1,0 +1,248 @@
+package lives
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/quic-go/quic-go/testutils/simnet"
+
+	"github.com/foxmq/foxmq/internal/listener/inproc"
+)
+
+// network connects all machines of a life. Datagrams are delayed, and may be lost. TCP connections have no delay, and end only when a
+// side closes them or dies.
+type network struct {
+	delay time.Duration // of a typical link, one way
+
+	mu        sync.Mutex
+	rng       *rand.Rand // guarded by mu, like all fields below
+	links     map[[2]netip.Addr]*link
+	receivers map[netip.AddrPort]simnet.PacketReceiver
+	listeners map[string]*listener
+}
+
+// link carries datagrams from one machine to another.
+type link struct {
+	delay time.Duration
+	cuts  int       // the faults that cut it now
+	lossy int       // the faults that make it lose and reorder datagrams now
+	last  time.Time // when the latest datagram arrives
+}
+
+func newNetwork(rng *rand.Rand, delay time.Duration) *network {
+	return &network{
+		delay: delay, rng: rng, links: map[[2]netip.Addr]*link{},
+		receivers: map[netip.AddrPort]simnet.PacketReceiver{}, listeners: map[string]*listener{},
+	}
+}
+
+// link returns a link. The caller holds mu.
+func (n *network) link(from, to netip.Addr) *link {
+	key := [2]netip.Addr{from, to}
+	if n.links[key] == nil {
+		n.links[key] = &link{delay: between(n.rng, n.delay/2, n.delay*3/2)}
+	}
+	return n.links[key]
+}
+
+// change calls f with each link from one of the first hosts to one of the second.
+func (n *network) change(from, to []*host, f func(*link)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, a := range from {
+		for _, b := range to {
+			if a != b {
+				f(n.link(a.ip, b.ip))
+			}
+		}
+	}
+}
+
+func addrPort(a net.Addr) netip.AddrPort {
+	at := a.(*net.UDPAddr).AddrPort()
+	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
+}
+
+func (n *network) send(p simnet.Packet) {
+	to := addrPort(p.To)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.link(addrPort(p.From).Addr(), to.Addr())
+	if l.cuts > 0 || l.lossy > 0 && n.rng.IntN(100) < 15*l.lossy {
+		return
+	}
+	wait := max(l.delay, time.Until(l.last)+time.Microsecond) // timers that are due together fire in any order
+	l.last = time.Now().Add(wait)
+	if l.lossy > 0 {
+		wait += between(n.rng, 0, 3*l.delay)
+	}
+	time.AfterFunc(wait, func() {
+		n.mu.Lock()
+		r := n.receivers[to]
+		n.mu.Unlock()
+		if r != nil {
+			r.RecvPacket(p)
+		}
+	})
+}
+
+// sockets is one process's access to the network. It implements platform.Network.
+type sockets struct {
+	network *network
+	ip      netip.Addr
+	dead    atomic.Bool    // the process was killed, so nothing that it sends arrives
+	close   []func() error // close all that the process has opened; guarded by network.mu
+}
+
+// own has a socket closed when the process dies.
+func (s *sockets) own(close func() error) {
+	s.network.mu.Lock()
+	s.close = append(s.close, close)
+	s.network.mu.Unlock()
+	if s.dead.Load() {
+		s.closeAll()
+	}
+}
+
+func (s *sockets) closeAll() {
+	s.network.mu.Lock()
+	all := s.close
+	s.close = nil
+	s.network.mu.Unlock()
+	for _, close := range all {
+		_ = close()
+	}
+}
+
+// AddNode implements simnet.Router.
+func (s *sockets) AddNode(addr net.Addr, r simnet.PacketReceiver) {
+	s.network.mu.Lock()
+	defer s.network.mu.Unlock()
+	s.network.receivers[addrPort(addr)] = r
+}
+
+// SendPacket implements simnet.Router.
+func (s *sockets) SendPacket(p simnet.Packet) error {
+	if !s.dead.Load() {
+		s.network.send(p)
+	}
+	return nil
+}
+
+func (s *sockets) ListenPacket(_ context.Context, _, addr string) (net.PacketConn, error) {
+	at, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	conn := simnet.NewBlockingSimConn(net.UDPAddrFromAddrPort(at), s)
+	s.own(conn.Close)
+	return conn, nil
+}
+
+func (s *sockets) Listen(_ context.Context, _, addr string) (net.Listener, error) {
+	at, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	l := &listener{owner: s, addr: net.TCPAddrFromAddrPort(at), backlog: make(chan net.Conn, 128), closed: make(chan struct{})}
+	s.network.mu.Lock()
+	s.network.listeners[addr] = l
+	s.network.mu.Unlock()
+	s.own(l.Close)
+	return l, nil
+}
+
+func (s *sockets) DialContext(_ context.Context, _, addr string) (net.Conn, error) {
+	s.network.mu.Lock()
+	l := s.network.listeners[addr]
+	s.network.mu.Unlock()
+	if l != nil && !s.dead.Load() {
+		ours, theirs := inproc.New("")
+		s.own(ours.Close)
+		l.owner.own(theirs.Close)
+		here := net.TCPAddrFromAddrPort(netip.AddrPortFrom(s.ip, 40000))
+		if l.offer(&conn{theirs, l.owner, l.addr, here}) {
+			return &conn{ours, s, here, l.addr}, nil
+		}
+	}
+	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+}
+
+// conn looks like a TCP connection. It hides the methods by which the broker would recognize a connection within its process.
+type conn struct {
+	net.Conn
+	owner         *sockets
+	local, remote net.Addr
+}
+
+func (c *conn) Write(p []byte) (int, error) {
+	if c.owner.dead.Load() {
+		return 0, net.ErrClosed
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *conn) LocalAddr() net.Addr  { return c.local }
+func (c *conn) RemoteAddr() net.Addr { return c.remote }
+
+type listener struct {
+	owner   *sockets
+	addr    net.Addr
+	backlog chan net.Conn
+
+	mu     sync.Mutex
+	closed chan struct{} // closed with mu held
+}
+
+// offer adds a connection to the backlog, and reports whether the listener is open and had room.
+func (l *listener) offer(c net.Conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if isClosed(l.closed) || len(l.backlog) == cap(l.backlog) {
+		return false
+	}
+	l.backlog <- c
+	return true
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.backlog:
+		return c, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *listener) Close() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !isClosed(l.closed) {
+		close(l.closed)
+	}
+	for {
+		select {
+		case c := <-l.backlog:
+			c.Close()
+		default:
+			return nil
+		}
+	}
+}
+
+func (l *listener) Addr() net.Addr { return l.addr }
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

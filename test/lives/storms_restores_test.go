@@ -1,0 +1,160 @@
+package lives
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/node/backup"
+	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/test/chaos/verdict"
+)
+
+// The storms in this file take the whole cluster back in time. They interrupt the clients, which would otherwise see their sessions go
+// back too. The sleeper must still get all that was acknowledged before that time.
+
+// known returns the publishers' records, once all that is acknowledged in them is synced on every node.
+func (s *storm) known() []verdict.Publisher {
+	records := s.clients.crowd.History().Publishers
+	s.sleep(time.Second + 10*s.network.delay)
+	return records
+}
+
+// restartAll starts the hosts in a random order, while faults strike them.
+func (s *storm) restartAll(hosts []*host, faults int) {
+	for _, h := range hosts {
+		unlock, late := h.lock(), between(s.rng, 0, pick(s.rng, 0, time.Second, 3*time.Second))
+		s.running.Go(func() {
+			defer unlock()
+			s.sleep(late)
+			h.start()
+		})
+	}
+	s.mayForget, s.moments = 0, []string{"starting node", "starting again", "epoch begun"}
+	s.addFaults(faults, hosts)
+	s.running.Wait()
+}
+
+// judgeRestored waits until the cluster has recovered, and judges the interrupted clients.
+func (s *storm) judgeRestored(known []verdict.Publisher) {
+	for _, h := range s.hosts {
+		h.copy = "" // of another past
+	}
+	s.awaitReady()
+	s.clients.finish(known...)
+}
+
+// restoreCopies restores all nodes from copies of different times. One node may have no copy. Or it keeps its data and stays away, until
+// the operators have let the others go on without it.
+func (s *storm) restoreCopies() {
+	hosts := shuffled(s.rng, s.present())
+	var lost, away []*host
+	if len(hosts) >= 4 {
+		switch s.rng.IntN(4) {
+		case 0:
+			lost = hosts[:1]
+		case 1:
+			away = hosts[:1]
+		}
+	}
+	copied := hosts[len(lost)+len(away):]
+	var known []verdict.Publisher
+	for i, h := range copied {
+		if i == len(copied)-1 {
+			known = s.known()
+		}
+		h.takeCopy()
+		s.sleep(between(s.rng, 0, pick(s.rng, 0, time.Second, 2*time.Second)))
+	}
+	s.logf("%v are restored from copies; without one: %v, away: %v", copied, lost, away)
+	s.kill(hosts...)
+	s.clients.stop()
+	for _, h := range copied {
+		h.rollBack()
+	}
+	for _, h := range lost {
+		h.wipe()
+	}
+	s.restartAll(slices.Concat(lost, copied), pick(s.rng, 0, 0, 1, 2))
+	for _, absent := range away {
+		s.goOnWithout(copied)
+		s.logf("%s is back", absent)
+		absent.start()
+	}
+	s.judgeRestored(known)
+}
+
+// goOnWithout is the operators' word that these members shall not wait for the others.
+func (s *storm) goOnWithout(hosts []*host) {
+	s.sleep(10 * time.Second) // until the members have found each other again
+	s.await("the members go on without the absent one", readyWithin, func() (err error) {
+		for _, h := range hosts {
+			if problem := h.ready(); problem != nil {
+				_, _ = h.request("POST /v1/found", nil) // fails if the node does not wait
+				err = problem
+			}
+		}
+		return err
+	})
+}
+
+// restoreBackup restores one backup on all nodes, as foxmq backup and foxmq restore do.
+func (s *storm) restoreBackup() {
+	known, hosts := s.clients.crowd.History().Publishers, s.present()
+	var file []byte
+	s.await("a backup is made", readyWithin, func() (err error) {
+		file, err = pick(s.rng, hosts...).request("GET /v1/backup?backlog=true", nil)
+		return err
+	})
+	s.sleep(between(s.rng, 0, 3*time.Second))
+	s.logf("a backup is restored")
+	s.kill(hosts...)
+	s.clients.stop()
+	for _, h := range hosts {
+		if s.rng.IntN(2) == 0 {
+			h.wipe()
+		}
+		b, err := backup.Open(bytes.NewReader(file))
+		s.check(err)
+		id, err := identity.Load(&identity.Config{Dir: h.dir, DataDir: h.dataDir()})
+		s.check(err)
+		r, err := store.Replace(id.DataDir)
+		s.check(err)
+		_, err = b.Restore(r, id, false)
+		s.check(errors.Join(err, r.Close()))
+	}
+	s.restartAll(hosts, pick(s.rng, 0, 0, 1, 2))
+	s.judgeRestored(known)
+}
+
+var blackoutFault = faultKind{"blackout", false, func(f *fault) { f.takeDown(f.hosts, func(h ...*host) { f.losePower(f.rng, h...) }) }}
+
+// blackout takes the power from all machines while they order a message. With --durability=sync the clients notice only a pause.
+func (s *storm) blackout() {
+	hosts := s.present()
+	if s.options.Durability == "sync" {
+		s.addFaults(s.rng.IntN(2), hosts)
+		s.awaitWrite()
+		(&fault{s, s.newRand(), hosts, between(s.rng, 0, 2*time.Second)}).strike(blackoutFault)
+		return
+	}
+	known := s.known()
+	s.awaitWrite()
+	s.logf("blackout")
+	s.losePower(s.rng, hosts...)
+	s.clients.stop()
+	s.restartAll(hosts, 0) // all must be back within 10 s, or nothing is promised
+	s.judgeRestored(known)
+}
+
+// awaitWrite waits until shortly after the next message has been published.
+func (s *storm) awaitWrite() {
+	p := s.clients.crowd.Publishers[0]
+	before, _ := p.Count()
+	for sent := before; sent == before; sent, _ = p.Count() {
+		s.sleep(10 * time.Millisecond)
+	}
+	s.sleep(between(s.rng, 0, 12*s.network.delay))
+}
