@@ -13,7 +13,7 @@ check test test-system test-docker: export GOFLAGS := $(shell $(GO) env GOFLAGS)
 
 .DEFAULT_GOAL := build
 .PHONY: build dev test test-system check fmt help bench abuse test-race test-long fuzz vuln chaos chaos-killall restores upgrade-soak \
-	sim sim-watch sim-latency soak image release test-docker test-install
+	lives sim sim-watch sim-latency soak image release test-docker test-install
 
 ##@ Every day
 
@@ -24,7 +24,7 @@ dev: build ## a four-node cluster on loopback, until Ctrl-C
 	bin/foxmq dev
 
 # Of test/ these run here, and one real cluster; the others start clusters of processes, or need programs besides Go.
-QUICK := ./test/conformance ./test/embed ./test/docs ./test/layers
+QUICK := ./test/conformance ./test/lives ./test/embed ./test/docs ./test/layers
 
 test: ## the quick tests, which need only Go: under 3 minutes on 2 cores
 	$(GO) test -short -vet=off -p 4 $(QUICK) ./internal/node ./internal/broker ./internal/gossip . ./cmd/... ./foxmqtest ./internal/...
@@ -93,6 +93,9 @@ chaos: build ## four nodes for MINUTES, with all faults or FAULTS=kill,freeze,cu
 TIMES ?= 50
 chaos-killall: build ## four nodes under load, all killed at once, TIMES times
 	$(GO) test ./test/chaos -run '^TestKillAll$$' -count=1 -v -timeout 0 -seed $(SEED) -times $(TIMES)
+
+lives: ## whole servers in virtual time for MINUTES; ARGS='-storm members' chooses, ARGS=-same repeats SEED
+	$(GO) test ./test/lives -run '^TestLives$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES) $(ARGS)
 
 LIVES ?= 100
 restores: ## all nodes lost and restored from copies of different times, LIVES times

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -74,7 +75,7 @@ func newLife(t *testing.T, dir string, seed uint64) *life {
 	if l.log, err = os.Create(filepath.Join(dir, "life.log")); err != nil {
 		t.Fatal(err)
 	}
-	l.network = newNetwork(l.newRand(), time.Millisecond*pick[time.Duration](l.rng, 2, 20, 40, 40, 60, 60, 80, 80))
+	l.network = newNetwork(l.newRand(), time.Millisecond*pick[time.Duration](l.rng, 1, 20, 50, 50, 80, 80, 80, 100, 100, 120))
 	l.outside = &sockets{network: l.network, ip: netip.MustParseAddr("10.0.1.1")}
 	l.operator = &http.Client{Transport: &http.Transport{DialContext: l.outside.DialContext}}
 	l.options = foxmq.Options{
@@ -105,7 +106,7 @@ func (l *life) live() {
 
 // found starts a new cluster that suits its first storm.
 func (l *life) found(first *stormKind) {
-	size, supports := max(first.members, pick(l.rng, 1, 2, 3, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 5, 7)), uint64(level.Highest)
+	size, supports := max(first.members, drawSize(l.rng)), uint64(level.Highest)
 	if first.name == "upgrade" {
 		supports = pick[uint64](l.rng, level.First, level.Queues)
 	}
@@ -125,6 +126,11 @@ func (l *life) found(first *stormKind) {
 	}
 	l.awaitLevel(supports)
 	l.awaitReady()
+}
+
+// drawSize draws a number of members. Large clusters are rare, since their cost grows with the cube of their size.
+func drawSize(rng *rand.Rand) int {
+	return pick(rng, append(slices.Repeat([]int{4}, 20), 1, 1, 2, 2, 3, 3, 3, 5, 5, 7)...)
 }
 
 // present returns the hosts of the present members.

@@ -72,10 +72,10 @@ func (s *storm) changeMembers() {
 
 // drawList returns a random next list of members, and their hosts.
 func (s *storm) drawList() (next *membership.List, hosts []*host) {
-	size := pick(s.rng, 1, 2, 3, 4, 4, 4, 4, 4, 4, 4, 5, 5, 7)
+	size := drawSize(s.rng)
 	stay := min(size, len(s.list.Members)) - pick(s.rng, 0, 0, 0, 1, 1, 2, 3)
 	if stay = max(stay, 1); stay == size && size == len(s.list.Members) {
-		size++
+		size, stay = max(size, 2), max(stay-1, 1) // something must change
 	}
 	var leave []int
 	for _, slot := range s.rng.Perm(len(s.list.Members))[stay:] {

@@ -42,7 +42,7 @@ func (l *life) drawStorms() (storms []*stormKind) {
 	if len(lots) == 0 {
 		l.fatalf("there is no storm %q", *onlyStorm)
 	}
-	for i := range pick(l.rng, 1, 1, 2, 2, 3) {
+	for i := range pick(l.rng, 1, 1, 1, 1, 2, 2, 3) {
 		if k := pick(l.rng, lots...); i == 0 || k.name != "upgrade" {
 			storms = append(storms, k)
 		}
