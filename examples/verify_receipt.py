@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Verify FoxMQ receipts offline, as docs/receipts.md describes it.
+"""Verify FoxMQ receipts offline, as docs/reference/receipts.md describes it.
 
 Prints a line of JSON for each receipt, and exits with 1 if any is invalid. Needs Python 3.11 and the package cryptography.
 """

@@ -15,7 +15,8 @@ import (
 )
 
 // If a topic has few messages, its subscriber cannot tell from them how far in the stream it has read, so it may ask for progress messages.
-// Their payload is a position. To resume there, the client sends it as the user property foxmq-from in SUBSCRIBE (docs/history.md).
+// Their payload is a position. To resume there, the client sends it as the user property foxmq-from in SUBSCRIBE
+// (docs/reference/history.md).
 const (
 	progressTopic = "$SYS/progress"
 	// progressEvery is how often progress messages are sent while the stream grows. They are sent sooner if the history is about to drop

@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// User properties for reading the history (docs/history.md).
+// User properties for reading the history (docs/reference/history.md).
 const (
 	fromProperty  = "foxmq-from"  // in SUBSCRIBE: where to begin reading; SUBACK repeats it
 	firstProperty = "foxmq-first" // in a refusal: the first index after the gap in the history

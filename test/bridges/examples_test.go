@@ -20,7 +20,7 @@ func TestExamples(t *testing.T) {
 	page, err := os.ReadFile("../../docs/bridges.md")
 	s.check(err)
 	var config strings.Builder
-	for _, block := range regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllSubmatch(page, -1) {
+	for _, block := range regexp.MustCompile("(?s)```toml[^\n]*\n(.*?)```").FindAllSubmatch(page, -1) {
 		config.Write(block[1])
 	}
 	broker.Secure(filepath.Dir(s.write("secrets/webhook-key", "secret\n")))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -88,20 +89,17 @@ func addDocumentedUser(t *testing.T, admin string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, example, _ := strings.Cut(string(page), "```console\n")
-	example, _, _ = strings.Cut(example, "```")
-	list := ""
-	for line := range strings.Lines(example) {
-		command, ok := strings.CutPrefix(line, "$ ")
-		if !ok {
-			list += line
-			continue
-		}
+	example := regexp.MustCompile("(?s)## Add users to the whole cluster\n.*?```sh[^\n]*\n(.*?)```\n\n```output\n(.*?)```").FindSubmatch(page)
+	if example == nil {
+		t.Fatal("docs/users.md has no example that adds a user to the cluster")
+	}
+	commands, list := string(example[1]), string(example[2])
+	for command := range strings.Lines(commands) {
 		cmd := exec.Command("sh", "-c", `foxmq() { "$FOXMQ" "$@"; }; `+command)
 		cmd.Env = append(os.Environ(), "FOXMQ="+cluster.Binary(t), "FOXMQ_ADMIN_ADDR="+admin)
 		cmd.Stdin = strings.NewReader("secret\n")
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s%v\n%s", line, err, out)
+			t.Fatalf("%s%v\n%s", command, err, out)
 		}
 	}
 	return list

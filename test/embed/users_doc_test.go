@@ -23,10 +23,16 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// documented returns the examples in a section of docs/users.md in a language.
-func documented(t *testing.T, section, language string) []string {
+// The pages that have examples of user sources.
+const (
+	usersGuide       = "../../docs/users.md"
+	sourcesReference = "../../docs/reference/user-sources.md"
+)
+
+// documented returns the examples in one language from a section of a page.
+func documented(t *testing.T, page, section, language string) []string {
 	t.Helper()
-	data, err := os.ReadFile("../../docs/users.md")
+	data, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +85,7 @@ func subscribe(c *kit.Raw, filter string) mqtt.ReasonCode {
 
 // TestUsersFromHTTP runs the example of docs/users.md against a service that answers as the document says.
 func TestUsersFromHTTP(t *testing.T) {
-	answer := documented(t, "HTTP", "json")[0]
+	answer := documented(t, usersGuide, "Ask an HTTP service", "json")[0]
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var asked map[string]string
 		if err := json.NewDecoder(r.Body).Decode(&asked); err != nil || r.Header.Get("Authorization") != "Bearer x" {
@@ -98,7 +104,8 @@ func TestUsersFromHTTP(t *testing.T) {
 	}))
 	defer service.Close()
 	t.Setenv("USERS_AUTHORIZATION", "Bearer x")
-	s := withSources(t, strings.Replace(documented(t, "HTTP", "toml")[0], "https://users.example.org", service.URL, 1))
+	example := documented(t, usersGuide, "Ask an HTTP service", "toml")[0]
+	s := withSources(t, strings.Replace(example, "https://users.example.org", service.URL, 1))
 
 	bob, code := login(t, s, "bob", "secret")
 	if code != mqtt.Success {
@@ -131,7 +138,8 @@ func TestUsersWithTokens(t *testing.T) {
 		fmt.Fprintf(w, `{"keys": [{"kty": "OKP", "crv": "Ed25519", "x": %q}]}`, base64.RawURLEncoding.EncodeToString(public))
 	}))
 	defer provider.Close()
-	s := withSources(t, strings.Replace(documented(t, "JSON Web Tokens", "toml")[0], "https://id.example.org", provider.URL, 1))
+	example := documented(t, usersGuide, "Log in with a JWT (OAuth 2.0, OpenID Connect)", "toml")[0]
+	s := withSources(t, strings.Replace(example, "https://id.example.org", provider.URL, 1))
 	token := func(claims jwt.MapClaims) string {
 		text, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(private)
 		if err != nil {
@@ -170,9 +178,9 @@ func TestUsersWithTokens(t *testing.T) {
 	}
 }
 
-// TestUsersOfTheClusterHaveADefault runs the example of docs/users.md that has one; package e2e runs the commands there.
+// TestUsersOfTheClusterHaveADefault runs the reference's example; package e2e runs the guide's commands.
 func TestUsersOfTheClusterHaveADefault(t *testing.T) {
-	s := withSources(t, documented(t, "Users of the whole cluster", "toml")[0])
+	s := withSources(t, documented(t, sourcesReference, "Cluster users", "toml")[0])
 	user := `{"name": "bob", "hash": "$7$101$2Voip+mhjOYPj7xD$AIYsjRoQjuyB+p/v56RbKdpzVMh5+LjZDLVq7xMqoqZY+2QgtSjAUraIByTVc1tZCy7yimhUloV8Dxe0lz3xkw==",
 		"acl": [{"permission": "deny", "action": "all", "topic": "bids/#"}]}`
 	req, _ := http.NewRequest(http.MethodPost, "http://"+s.Addr("admin").String()+"/v1/users", strings.NewReader(user))
@@ -219,7 +227,8 @@ func TestUsersFromMosquitto(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	example := strings.ReplaceAll(documented(t, "Mosquitto", "toml")[0], "/etc/mosquitto", filepath.ToSlash(dir))
+	example := documented(t, usersGuide, "Keep Mosquitto's password file and ACL file", "toml")[0]
+	example = strings.ReplaceAll(example, "/etc/mosquitto", filepath.ToSlash(dir))
 	s := withSources(t, example+"allow-anonymous = true\n")
 	for _, test := range []struct {
 		user, password string
@@ -256,15 +265,15 @@ func TestUsersFromMosquitto(t *testing.T) {
 	}
 }
 
-// TestUsersFromRedis runs the example of docs/users.md.
+// TestUsersFromRedis runs the example of docs/reference/user-sources.md.
 func TestUsersFromRedis(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
 	server, _ := databases.Redis(t)
-	server.Run(documented(t, "Redis", "redis")[0])
+	server.Run(documented(t, sourcesReference, "Redis", "redis")[0])
 	t.Setenv("USERS_PASSWORD", "secret")
-	s := withSources(t, strings.Replace(documented(t, "Redis", "toml")[0], "redis.example.org", server.Addr, 1))
+	s := withSources(t, strings.Replace(documented(t, sourcesReference, "Redis", "toml")[0], "redis.example.org", server.Addr, 1))
 	bob, code := login(t, s, "bob", "secret")
 	if code != mqtt.Success {
 		t.Fatalf("bob gets %v", code)

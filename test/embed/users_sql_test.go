@@ -13,7 +13,7 @@ func TestUsersFromDatabases(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	examples := documented(t, "PostgreSQL, MySQL and MariaDB", "toml")
+	examples := documented(t, usersGuide, "Use PostgreSQL, MySQL or Redis", "toml")
 	t.Setenv("USERS_PASSWORD", "secret")
 	for i, test := range []struct {
 		start  func(t testing.TB) *databases.Server

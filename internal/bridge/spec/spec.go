@@ -35,7 +35,7 @@ type Plan struct {
 	filters topic.Trie[int, struct{}] // maps each filter to its rule's index in Out; guarded by mu
 }
 
-// Table is one [[bridge]] table of bridges.toml. docs/bridges.md explains the keys.
+// Table is one [[bridge]] table of bridges.toml. docs/reference/bridges.md explains the keys.
 type Table struct {
 	Name      string   `toml:"name"`
 	Key       string   `toml:"key"`

@@ -1,5 +1,5 @@
 // Package receipt issues and verifies proofs that a supermajority of the members signed a message's position in the stream.
-// docs/receipts.md has the format and the rules.
+// docs/reference/receipts.md has the format and the rules.
 package receipt
 
 import (

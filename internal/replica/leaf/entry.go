@@ -1,5 +1,6 @@
 // Package leaf defines the entry that is stored for each index of the ordered stream, its encoding, and its hash, which is a leaf of the
-// stream's Merkle tree. Members sign these hashes, so changing the format needs a new machine level. docs/receipts.md has the format.
+// stream's Merkle tree. Members sign these hashes, so changing the format needs a new machine level.
+// docs/reference/receipts.md has the format.
 package leaf
 
 import "github.com/foxmq/foxmq/internal/util/merkle"
