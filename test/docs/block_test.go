@@ -28,6 +28,9 @@ var languageOptions = map[string][]string{
 	"output": {"varies", "later"},
 }
 
+// indentedCommand matches a command in a code block that is marked by indentation.
+var indentedCommand = regexp.MustCompile(`^( {4,}|\t)(\$|(bin/)?foxmq|make|sudo|curl|docker|kubectl|mosquitto_\w+) `)
+
 // parse returns the code blocks of a page. It refuses any block that might hide a command from the tests.
 func parse(page string) (blocks []*block, err error) {
 	var open *block
@@ -38,6 +41,8 @@ func parse(page string) (blocks []*block, err error) {
 		switch {
 		case !fence && open != nil:
 			open.text += strings.TrimPrefix(line, indent) + "\n"
+		case indentedCommand.MatchString(line):
+			return nil, fmt.Errorf("%d: put the command into a fenced block marked sh", i+1)
 		case !fence:
 		case open == nil:
 			if open, err = newBlock(i+1, info); err != nil {
@@ -135,7 +140,7 @@ func linePattern(line string, varies bool) *regexp.Regexp {
 }
 
 func TestMalformedBlocksAreRefused(t *testing.T) {
-	for _, page := range []string{"```\nls\n```", "```bash\nls\n```", "```sh skip\nls\n```", "```sh\nls", "```output\nok\n```"} {
+	for _, page := range []string{"    foxmq run", "```\nls\n```", "```bash\nls\n```", "```sh skip\nls\n```", "```sh\nls", "```output\nok\n```"} {
 		if _, err := parse(page); err == nil {
 			t.Errorf("accepted:\n%s", page)
 		}
