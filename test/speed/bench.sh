@@ -1,14 +1,14 @@
 #!/bin/sh
-# make bench OF=NAME ARGS='...'. docs/performance.md says what each measurement does.
+# make bench OF=NAME ARGS='...'. docs/internals/benchmarks.md says what each measurement does.
 set -eu
 go=${GO:-go} of=$1
 shift
 
-# speed runs a test of this folder. Only a run without ARGS writes its tables into docs/performance.md.
+# speed runs a test of this folder.
 speed() {
   name=$1 program=$PWD/bin/$2
   shift 2
-  "$go" test -C test/speed -timeout 0 -figures -foxmq "$program" -run "^$name\$" "$@"
+  "$go" test -C test/speed -exec "${within:-}" -timeout 0 -figures -foxmq "$program" -run "^$name\$" "$@"
 }
 
 verbose() { "$go" test -count=1 -v -timeout 0 "$@"; }
@@ -16,6 +16,11 @@ tables() { verbose "$@" | grep -E '^ *(\||---|FAIL)|_test.go'; }
 
 case $of in
 '') bin/foxmq bench "$@" ;;
+hosts) ## 1, 4 and 7 nodes in network namespaces of their own, beside Mosquitto: latency, throughput, cost of a message; 3 minutes
+  within='unshare --map-root-user --net'
+  speed TestHosts foxmq "$@" ;;
+memory) ## a node's memory for each connection, offline session and retained message; 1 minute
+  speed TestMemory foxmq "$@" ;;
 peers) ## one and four nodes beside Mosquitto, Mochi and three NATS servers; 6 minutes
   CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" ./mochi tool
   speed TestPeers foxmq "$@" ;;

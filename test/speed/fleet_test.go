@@ -32,7 +32,7 @@ func TestFleet(t *testing.T) {
 			return broker{} // it needs its password file first
 		}})
 	}
-	report(t, "bench OF=fleet", "one run", compare(t, fleetTrials, targets))
+	report("one run", compare(t, fleetTrials, targets))
 }
 
 var (

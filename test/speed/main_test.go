@@ -1,5 +1,5 @@
-// Package speed measures real nodes and writes the tables of docs/performance.md: beside other brokers (make bench OF=peers),
-// beside the last release (OF=versions, OF=release), and stage by stage (OF=profile). It reports figures and does not fail on them.
+// Package speed measures real nodes for make bench; docs/internals/benchmarks.md describes the measurements. It prints figures
+// and does not fail on them.
 // Processor time and memory are measured on Linux only.
 package speed
 
@@ -23,7 +23,6 @@ var (
 	program     = flag.String("foxmq", "", "absolute `path` of the foxmq to measure (default: build it)")
 	other       = flag.String("other", "", "absolute `path` of another foxmq to compare it with")
 	binDir      = flag.String("bin", "../../bin", "`directory` with mochi and nats-server, and for profiles")
-	document    = flag.String("doc", "../../docs/performance.md", "`file` that a whole run writes its tables into; empty: none")
 )
 
 func TestMain(m *testing.M) {
@@ -35,7 +34,7 @@ func TestMain(m *testing.M) {
 func needFigures(t *testing.T) {
 	t.Helper()
 	if !*measuring {
-		t.Skip("a measurement; see docs/performance.md")
+		t.Skip("a measurement; see docs/internals/benchmarks.md")
 	}
 	if *rounds < 1 || *duration <= 0 || *warmup <= 0 {
 		t.Fatal("-rounds, -duration and -warmup must be more than 0")

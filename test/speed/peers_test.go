@@ -3,7 +3,6 @@ package speed
 import (
 	"debug/buildinfo"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -18,17 +17,15 @@ func TestPeers(t *testing.T) {
 	limitGenerator(t)
 	targets := []target{foxmq("four", "four nodes", *program, 4), nats, foxmq("one", "one node", *program, 1), mochi}
 	setup := fmt.Sprintf("medians of %d × %v; NATS %s, Mochi %s", *rounds, *duration, version(t, "nats-server"), version(t, "mochi"))
-	if path := mosquittoPath(); path != "" {
-		help, _ := exec.Command(path, "-h").Output() // its exit code is 3
-		first, _, _ := strings.Cut(string(help), "\n")
-		targets, setup = append(targets, mosquitto), setup+", Mosquitto "+strings.TrimPrefix(first, "mosquitto version ")
+	if mosquittoPath() != "" {
+		targets, setup = append(targets, mosquitto), setup+", Mosquitto "+mosquittoVersion()
 	} else {
 		setup += ", Mosquitto is not installed"
 	}
 	if *other != "" {
 		targets = append(targets, foxmq("other-four", "other, four nodes", *other, 4), foxmq("other-one", "other, one node", *other, 1))
 	}
-	report(t, "bench OF=peers", setup, compare(t, peerTrials, targets))
+	report(setup, compare(t, peerTrials, targets))
 }
 
 // version returns the version of the broker's module in one of the programs of the directory peers.

@@ -59,5 +59,5 @@ func TestProfile(t *testing.T) {
 			fmt.Printf("%s: profiles are in %s.cpu and .allocs\n", s.name, file)
 		})
 	}
-	report(t, "bench OF=profile", fmt.Sprintf("profiles of %v, traces of %d × 500 messages", length, *rounds), fmt.Sprintf("%s\n%s\n%s", waiting, cpu, work))
+	report(fmt.Sprintf("profiles of %v, traces of %d × 500 messages", length, *rounds), fmt.Sprintf("%s\n%s\n%s", waiting, cpu, work))
 }

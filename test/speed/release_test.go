@@ -19,7 +19,7 @@ import (
 func TestRelease(t *testing.T) {
 	needFigures(t)
 	targets := []target{foxmq("now", "now", *program, 4), foxmq("release", "release", releaseProgram(t), 4)}
-	report(t, "bench OF=release", fmt.Sprintf("`-rounds %d -duration %v`", *rounds, *duration), compare(t, releaseTrials, targets))
+	report(fmt.Sprintf("`-rounds %d -duration %v`", *rounds, *duration), compare(t, releaseTrials, targets))
 }
 
 // releaseProgram returns the program to compare with.

@@ -21,7 +21,7 @@ func TestSessions(t *testing.T) {
 	if mosquittoPath() != "" {
 		targets = append(targets, mosquitto)
 	}
-	report(t, "bench OF=sessions", "one run, payloads of 64 B", compare(t, sessionTrials, targets))
+	report("one run, payloads of 64 B", compare(t, sessionTrials, targets))
 }
 
 var (

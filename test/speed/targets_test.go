@@ -93,6 +93,12 @@ func mosquittoPath() string {
 	return path
 }
 
+func mosquittoVersion() string {
+	help, _ := exec.Command(mosquittoPath(), "-h").Output() // its exit code is 3
+	first, _, _ := strings.Cut(string(help), "\n")
+	return strings.TrimPrefix(first, "mosquitto version ")
+}
+
 // natsConfig has the default sync interval, and as many messages in flight as FoxMQ.
 const natsConfig = `server_name: n%d
 listen: "127.0.0.1:-1"

@@ -32,5 +32,5 @@ func TestVersions(t *testing.T) {
 			return sampleOf(w, r)
 		}})
 	}
-	report(t, "bench OF=versions", fmt.Sprintf("medians of %d × %v", *rounds, *duration), compare(t, trials, targets))
+	report(fmt.Sprintf("medians of %d × %v", *rounds, *duration), compare(t, trials, targets))
 }
