@@ -58,7 +58,7 @@ func willMessage(w *mqtt.Will) *replica.Message {
 }
 
 // awaitAdmission waits until the CONNECT is applied, for at most Config.ConnectTimeout. Without a quorum, clients with local (not
-// persistent) sessions connect at once (docs/semantics.md, "Losing the quorum").
+// persistent) sessions connect at once (docs/reference/semantics.md, "Losing the quorum").
 func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	c := h.client
 	timeout := time.NewTimer(c.broker.config.ConnectTimeout)

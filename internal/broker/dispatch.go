@@ -298,7 +298,7 @@ func (d *dispatcher) wakeAll() {
 }
 
 // streamClock pairs the latest consensus time with the time on the broker's clock when that result arrived. Consensus time stands still
-// while the cluster is idle, so the broker's clock measures the time since then (docs/semantics.md, "Time").
+// while the cluster is idle, so the broker's clock measures the time since then (docs/reference/semantics.md, "Time").
 type streamClock struct{ time, elapsed int64 }
 
 // expires returns when a message expires on the broker's clock, or 0 for never. The argument ordered is the message's consensus time.

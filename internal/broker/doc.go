@@ -3,9 +3,9 @@
 // results to its clients.
 //
 // A PUBLISH always goes through the stream, even if the subscriber is on the same node: only when it comes back through Applied is
-// it matched with subscriptions and acknowledged (docs/semantics.md, "Publishing"). Local sessions end with their connection and
+// it matched with subscriptions and acknowledged (docs/reference/semantics.md, "Publishing"). Local sessions end with their connection and
 // are kept here. Persistent sessions are part of the state machine, which numbers their deliveries; the broker sends these, and
-// reports which of them the client has acknowledged (docs/semantics.md, "Sessions").
+// reports which of them the client has acknowledged (docs/reference/semantics.md, "Sessions").
 //
 // # Files, by prefix
 //

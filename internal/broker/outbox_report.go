@@ -10,7 +10,7 @@ import (
 )
 
 // The state machine keeps some messages, such as those of persistent sessions, until it learns that the client has acknowledged them. The
-// broker reports that in batches: after reportDelay, or when maxUnreported acknowledgements wait (docs/semantics.md, "Sessions").
+// broker reports that in batches: after reportDelay, or when maxUnreported acknowledgements wait (docs/reference/semantics.md, "Sessions").
 const reportDelay = 100 * time.Millisecond
 
 var maxUnreported = replica.DefaultLimits.Queue / 4

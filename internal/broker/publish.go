@@ -178,7 +178,7 @@ func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 }
 
 // submit submits a publish. While the stream is full, publishes at QoS 1 and 2 of MQTT 5 clients wait in the client's backlog, from which
-// another goroutine submits them; reading from any other client pauses (docs/semantics.md, "Publishing").
+// another goroutine submits them; reading from any other client pauses (docs/reference/semantics.md, "Publishing").
 func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) error {
 	c := u.client
 	in := &c.input

@@ -93,7 +93,7 @@ func (b *backlog) await(bytes int) {
 }
 
 // submitOne submits a postponed command. It gives up on a CONNECT when its client has left, and on a publish after its deadline,
-// which is then answered with 0x97 (docs/semantics.md, "Publishing"). It gives up on other commands only when the broker stops.
+// which is then answered with 0x97 (docs/reference/semantics.md, "Publishing"). It gives up on other commands only when the broker stops.
 func (c *client) submitOne(p postponed) {
 	if !c.announced.Load() {
 		return // the client's CONNECT was never submitted, so its other commands would have no effect

@@ -10,7 +10,7 @@ import (
 
 // trackedPublish receives the result of a publish that is tracked individually: because an embedding program or a trace wants the result,
 // or because the message is delivered early. Early delivery goes to local (not persistent) sessions while the node has no quorum, before
-// the message is ordered (docs/semantics.md, "Losing the quorum").
+// the message is ordered (docs/reference/semantics.md, "Losing the quorum").
 type trackedPublish struct {
 	client *client
 	way    *trace.Timeline // nil if the publish is not traced

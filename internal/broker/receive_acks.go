@@ -118,7 +118,7 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 }
 
 // onPubrel answers with PUBCOMP: at once for a local session, and for a persistent one after the cluster has ordered the PUBREL as a
-// Release command (docs/semantics.md, "Publishing").
+// Release command (docs/reference/semantics.md, "Publishing").
 func (c *client) onPubrel(p *mqtt.Pubrel) error {
 	if c.persistent {
 		c.publisher.unreleased.release(p.PacketID)

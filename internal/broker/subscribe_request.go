@@ -65,7 +65,7 @@ func (q *request) answer() {
 }
 
 // classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is replicated. Shared subscriptions and
-// those of persistent sessions are replicated (docs/semantics.md, "Sessions").
+// those of persistent sessions are replicated (docs/reference/semantics.md, "Sessions").
 func (q *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.isUnsubscribe {

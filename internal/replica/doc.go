@@ -1,5 +1,5 @@
 // Package replica implements the replicated state machine. Every node applies the same ordered transactions to its own
-// [Machine], so all nodes compute the same state and the same effects (docs/semantics.md).
+// [Machine], so all nodes compute the same state and the same effects (docs/reference/semantics.md).
 //
 // A node's broker creates a [Command], and consensus orders it. On every node, [Machine.Apply] turns it into a [Result], whose
 // Effects tell the broker what to do. The transaction's consensus time is the only clock.

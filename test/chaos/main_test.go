@@ -1,5 +1,5 @@
 // Package chaos lets things go wrong between and under four real nodes while clients on all of them publish, and
-// holds the cluster to its word (docs/semantics.md): everybody receives the same in the same order, nothing that was
+// holds the cluster to its word (docs/reference/semantics.md): everybody receives the same in the same order, nothing that was
 // acknowledged is lost, each publisher's messages keep their order, and once the fault is over, order goes on without
 // anybody's hand and the cluster falls silent when its clients do.
 //

@@ -9,13 +9,34 @@ project=foxmqtest$$
 if docker compose version >/dev/null 2>&1; then compose="docker compose"; else compose="docker-compose"; fi
 
 run() { (cd "$work" && $compose -p "$project" "$@"); }
-cleanup() { run down -v -t 2 >/dev/null 2>&1 || true; rm -rf "$work"; }
+cleanup() {
+  run down -v -t 2 >/dev/null 2>&1 || true
+  remove_single
+  rm -rf "$work"
+}
+single=
+remove_single() { [ -z "$single" ] || { docker rm -f "$single" && docker volume rm broker; } >/dev/null; single=; }
 trap cleanup EXIT INT TERM
+
+# The single node of docs/deploying.md. Its volume is removed afterwards, so it must not be somebody else's.
+if docker volume inspect broker >/dev/null 2>&1; then echo "this test needs the volume name broker, which is in use"; exit 1; fi
+single=$(docker run -d --name broker -p 1883:1883 -v broker:/foxmq.d foxmq)
+docker exec broker /foxmq user add alice secret
+tries=0
+until mosquitto_pub -h 127.0.0.1 -u alice -P secret -q 1 -t docker -m single 2>/dev/null; do
+  tries=$((tries + 1))
+  if [ $tries -gt 30 ]; then echo "the single node does not admit its user"; docker logs --tail 40 broker; exit 1; fi
+  sleep 1
+done
+remove_single
+echo "a single node admits its user"
 
 cp docker-compose.yml "$work"/
 mkdir "$work/foxmq.d"
-docker run --rm -v "$work/foxmq.d:/foxmq.d" foxmq:latest address-book from-list --output-dir /foxmq.d --force \
-  172.28.19.2:19793 172.28.19.3:19793 172.28.19.4:19793 172.28.19.5:19793
+(
+  cd "$work"
+  docker run --rm -v "$PWD/foxmq.d:/foxmq.d" foxmq address-book from-list -O /foxmq.d 172.28.19.2:19793 172.28.19.3:19793 172.28.19.4:19793 172.28.19.5:19793
+)
 
 healthy() {
   for node in "$@"; do

@@ -19,7 +19,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestBackup does what docs/operations.md says, with the commands that stand there: a backup is taken under load, and everything
+// TestBackup does what docs/backup.md says, with the commands that stand there: a backup is taken under load, and everything
 // that was acknowledged before is there when all nodes are restored, and when other nodes go on from it.
 func TestBackup(t *testing.T) {
 	c := cluster.Start(t, 4)
@@ -59,7 +59,7 @@ func TestBackup(t *testing.T) {
 		t.Errorf("on a node of another cluster: %v, %s", err, out)
 	}
 	for i := range other.Nodes {
-		restore(t, "Going on with other nodes", other, i, file)
+		restore(t, "Migrating to a new cluster", other, i, file)
 	}
 	for i := range other.Nodes {
 		other.Restart(i)
@@ -135,18 +135,18 @@ func workplace(t *testing.T, c *cluster.Cluster, node int) string {
 	return dir
 }
 
-// follow runs the commands that stand in a chapter of docs/operations.md on the machine of a node.
+// follow runs the commands that stand in a chapter of docs/backup.md on the machine of a node.
 func follow(t *testing.T, chapter string, c *cluster.Cluster, node int) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/operations.md")
+	page, err := os.ReadFile("../../docs/backup.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, text, found := strings.Cut(string(page), "\n### "+chapter+"\n")
+	_, text, found := strings.Cut(string(page), "\n## "+chapter+"\n")
 	text, _, _ = strings.Cut(text, "\n##")
 	commands := 0
 	for line := range strings.Lines(text) {
-		command, is := strings.CutPrefix(line, "    $ foxmq ")
+		command, is := strings.CutPrefix(line, "foxmq ")
 		if !is {
 			continue
 		}
@@ -158,7 +158,7 @@ func follow(t *testing.T, chapter string, c *cluster.Cluster, node int) {
 		t.Logf("node %d: foxmq %s%s", node, command, out)
 	}
 	if !found || commands == 0 {
-		t.Fatalf("docs/operations.md has no commands for %q", chapter)
+		t.Fatalf("docs/backup.md has no commands for %q", chapter)
 	}
 }
 

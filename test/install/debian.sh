@@ -1,6 +1,6 @@
 #!/bin/sh
 # Four empty Debian machines, which are containers with systemd. The .deb is installed there as its user would do it, made a cluster by
-# the README's commands, upgraded, removed and purged. Needs docker, mmdebstrap, and a mirror of Debian.
+# the commands of docs/deploying.md, upgraded, removed and purged. Needs docker, mmdebstrap, and a mirror of Debian.
 set -eu
 cd "$(dirname "$0")/../.."
 for tool in docker mmdebstrap; do
@@ -49,12 +49,12 @@ grep -q 'systemctl enable --now foxmq' "$work/log" || { cat "$work/log"; fail "n
 ! on 0 systemctl is-active foxmq >/dev/null || fail "the node runs"
 verdict=$(on 0 systemd-analyze verify foxmq.service 2>&1) && [ -z "$verdict" ] || fail "systemd-analyze verify: $verdict"
 
-echo "four nodes made by the README's commands run"
+echo "four nodes made by the commands of docs/deploying.md run"
 on 0 foxmq address-book from-list 172.28.20.2:19793 172.28.20.3:19793 172.28.20.4:19793 172.28.20.5:19793
 on 0 foxmq user add alice secret
 for i in 0 1 2 3; do
   on $i cp foxmq.d/address-book.toml foxmq.d/users.toml foxmq.d/key_$i.pem /etc/foxmq
-  on $i systemctl -q enable --now foxmq
+  on $i systemctl enable --now foxmq
 done
 healthy 0 1 2 3
 on 0 foxmq pub state -m kept -r -q 1 -u alice -P secret
@@ -76,7 +76,7 @@ apt 3 remove foxmq
 ! on 3 systemctl is-active foxmq >/dev/null || fail "the removed node runs"
 on 3 ls /etc/foxmq/key_3.pem /etc/foxmq/users.toml /var/lib/foxmq/identity.toml >/dev/null
 apt 3 install ./foxmq-v1.0.1-linux-"$arch".deb
-on 3 systemctl -q enable --now foxmq
+on 3 systemctl enable --now foxmq
 healthy 3
 apt 3 purge foxmq
 for dir in /etc/foxmq /var/lib/foxmq; do ! on 3 test -e $dir || fail "purge leaves $dir"; done

@@ -26,31 +26,49 @@ type site struct {
 	nodes map[string]*cluster.Node
 }
 
-// follow runs the commands under a heading of the manual.
-func (s *site) follow(heading string) {
+// commandBlock matches a block of commands in a guide, with the machines that it runs on.
+var commandBlock = regexp.MustCompile("(?s)```sh on=([a-z,]+)([^\n]*)\n(.*?)```")
+
+// follow runs the commands under a heading of a guide. It leaves out those that the reader repeats until the cluster is ready, since the
+// tests wait for more than that.
+func (s *site) follow(page, heading string) {
 	s.t.Helper()
-	manual, err := os.ReadFile("../../docs/operations.md")
-	block := regexp.MustCompile("(?s)## " + heading + "\n.*?```console\n(.*?)```").FindSubmatch(manual)
-	if block == nil {
-		s.t.Fatalf("there is no recipe %q: %v", heading, err)
+	guide, err := os.ReadFile("../../docs/" + page)
+	_, section, _ := strings.Cut(string(guide), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	blocks := commandBlock.FindAllStringSubmatch(section, -1)
+	if blocks == nil {
+		s.t.Fatalf("%s has no commands under %q: %v", page, heading, err)
 	}
-	for line := range strings.Lines(string(block[1])) {
-		machine, command, _ := strings.Cut(line, "$ ")
-		switch words := strings.Fields(command); {
-		case strings.Contains(command, " >"): // [ssh MACHINE] foxmq … >FILE
-			at := machine
-			if words[0] == "ssh" {
-				at, words = words[1], words[2:]
-			}
-			last := len(words) - 1
-			s.write(filepath.Join(machine, words[last][1:]), s.command(at, words[1:last]))
-		case words[0] == "scp":
-			s.copy(machine, words[1:len(words)-1], strings.Replace(words[len(words)-1], ":", "/", 1))
-		case words[1] == "run":
-			s.start(machine, append(words, "foxmq.d")[2])
-		default:
-			s.command(machine, words[1:])
+	for _, block := range blocks {
+		if strings.Contains(block[2], "retry") {
+			continue
 		}
+		for machine := range strings.SplitSeq(block[1], ",") {
+			for command := range strings.Lines(block[3]) {
+				s.run(machine, command)
+			}
+		}
+	}
+}
+
+// run does what a shell on the machine would do with a command of a guide.
+func (s *site) run(machine, command string) {
+	s.t.Helper()
+	switch words := strings.Fields(command); {
+	case strings.Contains(command, " >"): // [ssh MACHINE] foxmq … >FILE
+		at := machine
+		if words[0] == "ssh" {
+			at, words = words[1], words[2:]
+		}
+		last := len(words) - 1
+		s.write(filepath.Join(machine, words[last][1:]), s.command(at, words[1:last]))
+	case words[0] == "scp":
+		s.copy(machine, words[1:len(words)-1], strings.Replace(words[len(words)-1], ":", "/", 1))
+	case words[1] == "run":
+		s.start(machine, append(words, "foxmq.d")[2])
+	default:
+		s.command(machine, words[1:])
 	}
 }
 
@@ -139,20 +157,20 @@ func TestRecipes(t *testing.T) {
 	stays := kit.Dial(t, s.nodes["a"].MQTT, client.Options{OnMessage: func(*mqtt.Publish) { wills.Add(1) }})
 	kit.Subscribe(t, stays, "wills", 1)
 
-	s.follow("Growing from one node to four")
+	s.follow("members.md", "Growing from one node to four")
 	s.expect(2, "abcd")
 	if _, reason := s.nodes["a"].Ready(); strings.Contains(reason, "alone") {
 		t.Errorf("the first node says %q", reason)
 	}
 	cluster.Kill(s.nodes["d"])
-	s.follow("Replacing a dead machine")
+	s.follow("members.md", "Replacing a dead machine")
 	s.expect(3, "abce")
-	s.follow("Changing a key")
+	s.follow("members.md", "Rotating a node's key")
 	s.expect(4, "abce")
-	s.follow("Growing from four to seven")
+	s.follow("members.md", "Growing from four to seven")
 	s.expect(5, "abcefgh")
 	kit.Dial(t, s.nodes["b"].MQTT, client.Options{Will: &mqtt.Will{Topic: "wills"}})
-	s.follow("Shrinking")
+	s.follow("members.md", "Removing nodes")
 	s.expect(6, "acgh")
 	kit.Await(t, "the will of a client whose member has left", func() bool { return wills.Load() == 1 })
 	kit.Publish(t, stays, "last", "words", 1, true)
@@ -170,7 +188,7 @@ func TestRecipes(t *testing.T) {
 	}
 
 	cluster.Kill(s.nodes["a"], s.nodes["c"], s.nodes["g"], s.nodes["h"])
-	s.follow("When too many members are gone for good")
+	s.follow("members.md", "Recovering when the quorum is lost for good")
 	s.nodes["a"].WaitReady()
 	kit.ExpectRetained(t, s.nodes["a"].MQTT, "last", "words")
 	s.command("a", strings.Fields("members add i:19793 --own-addr a:19793 -O ../i/foxmq.d"))
@@ -183,7 +201,7 @@ func TestRecipes(t *testing.T) {
 func TestFoundingRecipe(t *testing.T) {
 	t.Parallel()
 	s := &site{t, t.TempDir(), map[string]string{}, map[string]*cluster.Node{}}
-	s.follow("Starting a new cluster")
+	s.follow("deploying.md", "Create the cluster")
 	for _, n := range s.nodes {
 		n.WaitReady()
 	}

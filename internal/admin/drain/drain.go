@@ -1,5 +1,5 @@
 // Package drain sends a node's clients to other nodes: all of them while an operator drains it, and some while it is near its limits
-// (docs/operations.md, "Draining and offloading"). The file plan.go chooses the other nodes.
+// (docs/reference/members.md, "Draining and offloading"). The file plan.go chooses the other nodes.
 //
 // # Concurrency
 //

@@ -42,9 +42,9 @@ func series() []string {
 
 // TestMonitoringFollowsTheTable holds the alert rules and the dashboard to the metrics that exist, and to the table of alarms.
 func TestMonitoringFollowsTheTable(t *testing.T) {
-	_, table, found := strings.Cut(projectFile(t, "docs/operations.md"), "| metric | alarm when |\n|---|---|\n")
+	_, table, found := strings.Cut(projectFile(t, "docs/reference/status.md"), "| metric | alarm when |\n|---|---|\n")
 	if !found {
-		t.Fatal("docs/operations.md has no table of alarms")
+		t.Fatal("docs/reference/status.md has no table of alarms")
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
 	rules := regexp.MustCompile(`(?s)expr:.*?labels:`).FindAllString(projectFile(t, "packaging/monitoring/alerts.yml"), -1)

@@ -1,4 +1,4 @@
-// Package web serves the web pages of the admin listener (docs/pages.md).
+// Package web serves the web pages of the admin listener (docs/reference/web.md).
 //
 // The pages have no data of their own. They call the API within the process, with the rights of the logged-in token (api.go), so that
 // only the API checks roles and logs changes. A page consists of a view function, which gathers data, and a template. A form is

@@ -21,7 +21,7 @@ type flight struct {
 }
 
 // flights lists the flights of a session by ascending delivery number. The numbers are less than 65,535 apart, so that their packet
-// identifiers are unique (docs/semantics.md, "Sessions").
+// identifiers are unique (docs/reference/semantics.md, "Sessions").
 type flights struct{ list container.FIFO[flight] }
 
 // covers reports whether a delivery number is close enough to that of the oldest flight to get a unique packet identifier.

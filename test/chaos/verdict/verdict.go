@@ -1,4 +1,4 @@
-// Package verdict checks what the clients of a cluster sent and received against the guarantees of docs/semantics.md. Nothing
+// Package verdict checks what the clients of a cluster sent and received against the guarantees of docs/reference/semantics.md. Nothing
 // acknowledged is lost, all subscribers receive the same messages in one order, each publisher's messages keep their order, and a
 // message that is published and subscribed to at QoS 2 arrives once.
 //

@@ -1,0 +1,2 @@
+# shellcheck shell=bash
+. /run/testdata/lib/node.sh
