@@ -33,6 +33,6 @@ contents:
   - {src: "${STAGE}/completions/_foxmq", dst: /usr/share/zsh/site-functions/_foxmq, expand: true, packager: rpm}
   - {src: ../LICENSE, dst: /usr/share/doc/foxmq/copyright}
   - {src: ../README.md, dst: /usr/share/doc/foxmq/README.md}
-  - {src: "../docs/*.md", dst: /usr/share/doc/foxmq/docs/}
+  - {src: ../docs, dst: /usr/share/doc/foxmq/docs, type: tree}
   - {src: "../foxmq.d.example/*", dst: /usr/share/doc/foxmq/foxmq.d.example/}
   - {src: "monitoring/*", dst: /usr/share/doc/foxmq/packaging/monitoring/}

@@ -7,7 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/histogram"
 )
 
-// Stats holds the broker's counters since its start. Each kind of refusal listed in docs/reference/semantics.md, "Bad input", has a counter.
+// Stats holds the broker's counters since its start. Each kind of refusal listed in docs/reference/semantics.md, "Bad input", has a
+// counter.
 type Stats struct {
 	Clients     int64 // clients that are connected now
 	Connections int64 // connections that are open now, including those without an accepted CONNECT

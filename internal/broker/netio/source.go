@@ -63,8 +63,8 @@ func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Tur
 }
 
 // Read implements io.Reader for the packet reader. It fails when the client has been silent for too long. The silence is timed only while
-// the broker waits for input, not while it delays reading (docs/reference/semantics.md, "Publishing"), and only a complete packet restarts the timer
-// [MQTT-3.1.2-22].
+// the broker waits for input, not while it delays reading (docs/reference/semantics.md, "Publishing"), and only a complete packet restarts
+// the timer [MQTT-3.1.2-22].
 func (s *Source) Read(p []byte) (n int, err error) {
 	b := &s.buffer
 	switch {

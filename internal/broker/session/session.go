@@ -1,10 +1,10 @@
 // Package session holds the quality-of-service state of one connected client: the queue of messages for it, the packet
 // identifiers in flight in both directions, and how to treat a repeated PUBLISH at QoS 2.
 //
-// A session is local or persistent (docs/reference/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and a message is
-// done as soon as the client acknowledges it. In a persistent session the state machine gives each message at QoS 1 and 2 a delivery
-// number, which determines its packet identifier, and acknowledgements take effect only when the cluster has ordered them. Messages from
-// shared subscriptions have delivery numbers in local sessions too, so that the state machine can be told when they are done.
+// A session is local or persistent (docs/reference/semantics.md, "Sessions"). A local session assigns packet identifiers itself, and a
+// message is done as soon as the client acknowledges it. In a persistent session the state machine gives each message at QoS 1 and 2 a
+// delivery number, which determines its packet identifier, and acknowledgements take effect only when the cluster has ordered them.
+// Messages from shared subscriptions have delivery numbers in local sessions too, so that the state machine can be told when they are done.
 //
 // The package is pure: it has no sockets, clocks or encodings, and messages are an opaque type parameter. The broker
 // passes received packets to it and sends what it returns.

@@ -1,4 +1,5 @@
 # shellcheck shell=bash
+# The page marks the start of most nodes with "fails", because a node exits with code 4 when a later section removes it.
 . /run/testdata/lib/named.sh
 named_machines a b c d e f g h
 
