@@ -109,8 +109,9 @@ func (s *sandbox) play(blocks []*block) error {
 		}
 	}
 	for _, b := range blocks {
-		// A status above 128 means that the page has stopped the block with a signal.
-		if status, ended := s.backgroundStatus(b); ended && status != 0 && status <= 128 && !b.has("fails") {
+		status, ended := s.backgroundStatus(b)
+		stopped := status > 128 // by a signal that the page has sent
+		if ended && status != 0 && !stopped && (!b.has("fails") || status == notFound) {
 			return fmt.Errorf("%d: the block ended with status %d:\n%s", b.line, status, s.read(b, "out"))
 		}
 	}

@@ -20,6 +20,9 @@ import (
 // pageTimeout ends a page that hangs.
 const pageTimeout = 3 * time.Minute
 
+// notFound is the exit status of a command that does not exist.
+const notFound = 127
+
 // namespaces are the arguments of unshare. The shell is the first process of its PID namespace, so all that a page has started ends with it.
 var namespaces = []string{"--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"}
 
@@ -102,7 +105,7 @@ func (s *sandbox) runInSubshell(b *block, command string, wantFailure bool) erro
 	switch {
 	case err != nil:
 		return err
-	case wantFailure && (status == 0 || status == 127): // 127: the command was not found
+	case wantFailure && (status == 0 || status == notFound):
 		return fmt.Errorf("the block should fail, but ended with status %d", status)
 	case !wantFailure && status != 0:
 		return fmt.Errorf("the block ended with status %d", status)
