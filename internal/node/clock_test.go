@@ -7,8 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/clock"
@@ -125,43 +127,47 @@ func TestWrongClockIsCorrected(t *testing.T) {
 		for name, wrong := range map[string]time.Duration{"fast": 30 * day, "slow": -30 * day} {
 			t.Run(fmt.Sprintf("%s, %d members", name, members), func(t *testing.T) {
 				t.Parallel()
-				d := newDurable(t, members)
-				m := &machine{began: time.Now(), wrong: wrong}
-				d.restart(m, func() {})
-				d.wait(day)
-				eventually(t, "the file is written", func() bool { return d.anchored() })
-				d.restart(m, func() { m.wrong, m.passed = 0, time.Hour })
-				d.do(&replica.Tick{})
-				if list := d.waits(); len(list) != 4 {
-					t.Errorf("after an hour of a day only these wait: %q", list)
-				}
-				d.restart(m, func() { m.passed += day })
-				eventually(t, "after a day nothing waits", func() bool { return len(d.waits()) == 0 })
+				synctest.Test(t, func(t *testing.T) {
+					d := newDurable(t, members)
+					m := &machine{began: time.Now(), wrong: wrong}
+					d.restart(m, func() {})
+					d.wait(day)
+					eventually(t, "the file is written", func() bool { return d.anchored() })
+					d.restart(m, func() { m.wrong, m.passed = 0, time.Hour })
+					d.do(&replica.Tick{})
+					if list := d.waits(); len(list) != 4 {
+						t.Errorf("after an hour of a day only these wait: %q", list)
+					}
+					d.restart(m, func() { m.passed += day })
+					eventually(t, "after a day nothing waits", func() bool { return len(d.waits()) == 0 })
+				})
 			})
 		}
 	}
 }
 
-// TestClockIsCorrectedAtLevel2: timers also run correctly if the computers reboot in between, so that no node knows how much time
-// has passed.
-func TestClockIsCorrectedAtLevel2(t *testing.T) {
+// TestClockIsCorrectedAboveTheFirstLevel: timers also run correctly if the computers reboot in between, so that no node knows
+// how much time has passed.
+func TestClockIsCorrectedAboveTheFirstLevel(t *testing.T) {
 	const day = 24 * time.Hour
 	for name, wrong := range map[string]time.Duration{"fast": 30 * day, "slow": -30 * day} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d := newDurable(t, 4)
-			for i := range d.configs {
-				d.configs[i].RiseAfter = time.Second
-			}
-			m := &machine{began: time.Now(), wrong: wrong}
-			d.restart(m, func() {})
-			eventually(t, "the machine is at level 2", func() bool { return d.members[0].node.Level() >= 2 })
-			d.wait(day)
-			d.restart(m, func() { m.wrong, m.passed, m.boot = 0, time.Hour, 1 })
-			d.do(&replica.Tick{})
-			if list := d.waits(); len(list) != 4 {
-				t.Errorf("after an hour of a day only these wait: %q", list)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				d := newDurable(t, 4)
+				for i := range d.configs {
+					d.configs[i].RiseAfter = time.Second
+				}
+				m := &machine{began: time.Now(), wrong: wrong}
+				d.restart(m, func() {})
+				eventually(t, "the level has risen", func() bool { return d.members[0].node.Level() == level.Highest })
+				d.wait(day)
+				d.restart(m, func() { m.wrong, m.passed, m.boot = 0, time.Hour, 1 })
+				d.do(&replica.Tick{})
+				if list := d.waits(); len(list) != 4 {
+					t.Errorf("after an hour of a day only these wait: %q", list)
+				}
+			})
 		})
 	}
 }
@@ -169,53 +175,57 @@ func TestClockIsCorrectedAtLevel2(t *testing.T) {
 // TestClockIsCorrectedByAReboot: the cluster's time goes on though the system's clock is far behind it, and no file says
 // how much time has passed.
 func TestClockIsCorrectedByAReboot(t *testing.T) {
-	d := newDurable(t, 4)
-	m := &machine{began: time.Now(), wrong: 30 * 24 * time.Hour}
-	d.restart(m, func() {})
-	d.do(&replica.Tick{})
-	d.restart(m, func() { m.wrong = 0; m.boot++ })
-	now := func() (at int64) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		m := &machine{began: time.Now(), wrong: 30 * 24 * time.Hour}
+		d.restart(m, func() {})
 		d.do(&replica.Tick{})
-		if err := d.members[0].node.Do(func(m *replica.Machine) { at = m.Time() }); err != nil {
-			t.Fatal(err)
+		d.restart(m, func() { m.wrong = 0; m.boot++ })
+		now := func() (at int64) {
+			d.do(&replica.Tick{})
+			if err := d.members[0].node.Do(func(m *replica.Machine) { at = m.Time() }); err != nil {
+				t.Fatal(err)
+			}
+			return at
 		}
-		return at
-	}
-	first := now() // a clock that stands still goes on by microseconds
-	eventually(t, "the cluster's time goes on", func() bool { return now() > first+int64(100*time.Millisecond) })
+		first := now() // a clock that stands still goes on by microseconds
+		eventually(t, "the cluster's time goes on", func() bool { return now() > first+int64(100*time.Millisecond) })
+	})
 }
 
 // TestWrongClockShows: a member whose clock is an hour behind reports that, and so do its peers.
 func TestWrongClockShows(t *testing.T) {
-	start := time.Now()
-	c := newCluster(t, 4, func(i int, cfg *node.Config) {
-		if i == 2 {
-			cfg.Now = func() int64 { return start.Add(-time.Hour).UnixNano() + int64(time.Since(start)) }
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		c := newCluster(t, 4, func(i int, cfg *node.Config) {
+			if i == 2 {
+				cfg.Now = func() int64 { return start.Add(-time.Hour).UnixNano() + int64(time.Since(start)) }
+			}
+		})
+		c.start(0, 1, 2, 3)
+		hours := func(ahead *time.Duration) float64 {
+			if ahead == nil {
+				return math.NaN()
+			}
+			return ahead.Round(time.Hour).Hours()
+		}
+		for i, m := range c.members {
+			want := 0.0
+			if i == 2 {
+				want = -1
+			}
+			eventually(t, "all members tell what their clocks show", func() bool {
+				s := m.node.Status()
+				told := hours(s.ClockAhead) == want && len(s.Peers) == 3
+				for _, p := range s.Peers {
+					own := 0.0
+					if p.Member == 2 {
+						own = -1
+					}
+					told = told && hours(p.ClockAhead) == own-want
+				}
+				return told
+			})
 		}
 	})
-	c.start(0, 1, 2, 3)
-	hours := func(ahead *time.Duration) float64 {
-		if ahead == nil {
-			return math.NaN()
-		}
-		return ahead.Round(time.Hour).Hours()
-	}
-	for i, m := range c.members {
-		want := 0.0
-		if i == 2 {
-			want = -1
-		}
-		eventually(t, "all members tell what their clocks show", func() bool {
-			s := m.node.Status()
-			told := hours(s.ClockAhead) == want && len(s.Peers) == 3
-			for _, p := range s.Peers {
-				own := 0.0
-				if p.Member == 2 {
-					own = -1
-				}
-				told = told && hours(p.ClockAhead) == own-want
-			}
-			return told
-		})
-	}
 }

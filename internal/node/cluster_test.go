@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	mathrand "math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -28,6 +29,10 @@ const patience = time.Minute
 type cluster struct {
 	t       testing.TB
 	members []*member
+
+	// latency is how long a message travels on average. In a synctest bubble, time passes only while all goroutines wait, so a
+	// cluster that is kept busy needs a latency for its timers to fire.
+	latency time.Duration
 }
 
 // member is a node with its consumer and its side of the network.
@@ -89,7 +94,7 @@ func newCluster(t testing.TB, n int, change func(i int, cfg *node.Config)) *clus
 		c.members = append(c.members, &member{node: nd, seen: newRecord()})
 	}
 	for i, m := range c.members {
-		m.net = newNetwork(i, c.members)
+		m.net = &network{self: i, cluster: c, links: make([]*link, n)}
 	}
 	t.Cleanup(func() {
 		for i, m := range c.members {
@@ -159,45 +164,54 @@ func (c *cluster) kill(i int) {
 // network is one member's side of the network: a queue and a goroutine for each peer that it is connected to.
 type network struct {
 	self    int
-	members []*member
+	cluster *cluster
 
 	mu    sync.Mutex
 	links []*link // guarded by mu; nil where not connected
 }
 
+// link is one direction of a connection. It keeps its two nodes, because a member gets a new node when it restarts.
 type link struct {
-	queue chan []byte
-	done  chan struct{}
+	from, to *node.Node
+	jitter   *mathrand.Rand // guarded by network.mu
+	queue    chan packet
+	done     chan struct{}
 }
 
-func newNetwork(self int, members []*member) *network {
-	return &network{self: self, members: members, links: make([]*link, len(members))}
+// packet is an encoded message on its way.
+type packet struct {
+	data    []byte
+	arrives time.Time
 }
 
 // open starts carrying messages to the peer and tells the node.
 func (n *network) open(peer int) {
-	l := &link{queue: make(chan []byte, 256), done: make(chan struct{})}
+	l := &link{
+		from: n.cluster.members[n.self].node, to: n.cluster.members[peer].node,
+		jitter: mathrand.New(mathrand.NewPCG(uint64(n.self), uint64(peer))), queue: make(chan packet, 256), done: make(chan struct{}),
+	}
 	n.mu.Lock()
 	n.links[peer] = l
 	n.mu.Unlock()
 	go func() {
 		defer close(l.done)
-		for b := range l.queue {
-			from, _ := n.members[n.self].node.Epoch()
-			to, domain := n.members[peer].node.Epoch()
+		for p := range l.queue {
+			time.Sleep(time.Until(p.arrives))
+			from, _ := l.from.Epoch()
+			to, domain := l.to.Epoch()
 			if from != to {
 				continue
 			}
-			m, err := event.DecodeMessage(b, domain)
+			m, err := event.DecodeMessage(p.data, domain)
 			if err != nil {
 				panic(err)
 			}
-			if err := n.members[peer].node.Message(n.self, m); err != nil {
+			if err := l.to.Message(n.self, m); err != nil {
 				panic(err) // no member misbehaves here
 			}
 		}
 	}()
-	n.members[n.self].node.Connected(peer)
+	l.from.Connected(peer)
 }
 
 // close waits until what was sent has arrived.
@@ -211,7 +225,7 @@ func (n *network) close(peer int) {
 	n.mu.Unlock()
 	if l != nil {
 		<-l.done
-		n.members[n.self].node.Disconnected(peer)
+		l.from.Disconnected(peer)
 	}
 }
 
@@ -220,11 +234,13 @@ func (n *network) Send(to int, m *event.Message) bool {
 	b := m.Append(nil)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.links[to] == nil {
+	l := n.links[to]
+	if l == nil {
 		return false
 	}
+	travels := time.Duration(float64(n.cluster.latency) * (0.5 + l.jitter.Float64()))
 	select {
-	case n.links[to].queue <- b:
+	case l.queue <- packet{b, time.Now().Add(travels)}:
 		return true
 	default:
 		return false
@@ -234,13 +250,13 @@ func (n *network) Send(to int, m *event.Message) bool {
 // Request implements node.Transport.
 func (n *network) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 	n.mu.Lock()
-	up := n.links[peer] != nil
+	l := n.links[peer]
 	n.mu.Unlock()
-	if !up {
+	if l == nil {
 		return nil, errors.New("not connected")
 	}
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(n.members[peer].node.Serve(ctx, n.self, request, w)) }()
+	go func() { w.CloseWithError(l.to.Serve(ctx, n.self, request, w)) }()
 	return r, nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -44,111 +44,117 @@ func flip(t testing.TB, path, text string) int {
 // TestDamageOnTheDiskIsRepaired: the scrub finds a flipped bit in a running node's state file, and the node comes back with its
 // peers' state.
 func TestDamageOnTheDiskIsRepaired(t *testing.T) {
-	d := newDurable(t, 4)
-	d.keep = -1
-	d.boot(0, 1, 2, 3)
-	d.load(0, 100, 0, 1, 2, 3)
-	const needle = "what must not turn"
-	retain := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "needle", Payload: []byte(needle), Retain: true}}
-	if err := d.members[2].node.Pool().TrySubmit(fair.Key{}, retain, replica.Token{}); err != nil {
-		t.Fatal(err)
-	}
-	state := filepath.Join(d.path(2), "state.db")
-	eventually(t, "it is in the state on the disk", func() bool {
-		d.load(10_000+int(d.members[2].node.Status().Index), 20, 0, 1, 3)
-		data, err := os.ReadFile(state)
-		return err == nil && bytes.Contains(data, []byte(needle))
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.keep = -1
+		d.boot(0, 1, 2, 3)
+		d.load(0, 100, 0, 1, 2, 3)
+		const needle = "what must not turn"
+		retain := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "needle", Payload: []byte(needle), Retain: true}}
+		if err := d.members[2].node.Pool().TrySubmit(fair.Key{}, retain, replica.Token{}); err != nil {
+			t.Fatal(err)
+		}
+		state := filepath.Join(d.path(2), "state.db")
+		eventually(t, "it is in the state on the disk", func() bool {
+			d.load(10_000+int(d.members[2].node.Status().Index), 20, 0, 1, 3)
+			data, err := os.ReadFile(state)
+			return err == nil && bytes.Contains(data, []byte(needle))
+		})
+		if flip(t, state, needle) == 0 {
+			t.Fatal("it is gone")
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		var damage *store.CorruptError
+		if err := d.stores[2].Run(ctx); !errors.As(err, &damage) || !strings.Contains(err.Error(), "state.db") {
+			t.Fatalf("the scrub ends with %v", err)
+		}
+		if err := d.halt(2); err != nil {
+			t.Fatal(err)
+		}
+		d.startAfresh(2)
+		d.load(1<<30, 20, 0, 1, 2, 3)
+		d.agree(0, 0, 1, 2, 3)
+		if !strings.Contains(d.retained(2), "needle="+needle) {
+			t.Error("it has not come back")
+		}
 	})
-	if flip(t, state, needle) == 0 {
-		t.Fatal("it is gone")
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	var damage *store.CorruptError
-	if err := d.stores[2].Run(ctx); !errors.As(err, &damage) || !strings.Contains(err.Error(), "state.db") {
-		t.Fatalf("the scrub ends with %v", err)
-	}
-	if err := d.halt(2); err != nil {
-		t.Fatal(err)
-	}
-	d.startAfresh(2)
-	d.load(1<<30, 20, 0, 1, 2, 3)
-	d.agree(0, 0, 1, 2, 3)
-	if !strings.Contains(d.retained(2), "needle="+needle) {
-		t.Error("it has not come back")
-	}
 }
 
 // TestDamageOfALoneNodeIsMended: a node without peers rewrites its state from memory, even if its clients are idle.
 func TestDamageOfALoneNodeIsMended(t *testing.T) {
-	d := newDurable(t, 1)
-	d.boot(0)
-	const needle = "what must not turn"
-	d.load(0, 100, 0)
-	retain := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "needle", Payload: []byte(needle), Retain: true}}
-	if err := d.members[0].node.Pool().TrySubmit(fair.Key{}, retain, replica.Token{}); err != nil {
-		t.Fatal(err)
-	}
-	state := filepath.Join(d.path(0), "state.db")
-	eventually(t, "it is in the state on the disk", func() bool {
-		d.load(10_000+int(d.members[0].node.Status().Index), 20, 0)
-		data, err := os.ReadFile(state)
-		return err == nil && bytes.Contains(data, []byte(needle))
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 1)
+		d.boot(0)
+		const needle = "what must not turn"
+		d.load(0, 100, 0)
+		retain := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "needle", Payload: []byte(needle), Retain: true}}
+		if err := d.members[0].node.Pool().TrySubmit(fair.Key{}, retain, replica.Token{}); err != nil {
+			t.Fatal(err)
+		}
+		state := filepath.Join(d.path(0), "state.db")
+		eventually(t, "it is in the state on the disk", func() bool {
+			d.load(10_000+int(d.members[0].node.Status().Index), 20, 0)
+			data, err := os.ReadFile(state)
+			return err == nil && bytes.Contains(data, []byte(needle))
+		})
+		before := d.retained(0)
+		if flip(t, state, needle) == 0 {
+			t.Fatal("it is gone")
+		}
+		if r, err := d.stores[0].Scrub(t.Context(), 0); err != nil || len(r.Corrupt) == 0 {
+			t.Fatalf("the scrub finds %+v: %v", r, err)
+		}
+		eventually(t, "it is mended", func() bool { return !d.stores[0].Damaged() })
+		if err := d.halt(0); err != nil {
+			t.Fatal(err)
+		}
+		if r, err := store.Verify(d.path(0)); err != nil || len(r.Corrupt) > 0 || r.StateError != nil {
+			t.Fatalf("verify finds %+v: %v", r, err)
+		}
+		d.boot(0)
+		eventually(t, "it is active", func() bool { return d.members[0].node.Status().State == "active" })
+		if after := d.retained(0); after != before {
+			t.Errorf("it retains\n%s\nafter\n%s", after, before)
+		}
 	})
-	before := d.retained(0)
-	if flip(t, state, needle) == 0 {
-		t.Fatal("it is gone")
-	}
-	if r, err := d.stores[0].Scrub(t.Context(), 0); err != nil || len(r.Corrupt) == 0 {
-		t.Fatalf("the scrub finds %+v: %v", r, err)
-	}
-	eventually(t, "it is mended", func() bool { return !d.stores[0].Damaged() })
-	if err := d.halt(0); err != nil {
-		t.Fatal(err)
-	}
-	if r, err := store.Verify(d.path(0)); err != nil || len(r.Corrupt) > 0 || r.StateError != nil {
-		t.Fatalf("verify finds %+v: %v", r, err)
-	}
-	d.boot(0)
-	eventually(t, "it is active", func() bool { return d.members[0].node.Status().State == "active" })
-	if after := d.retained(0); after != before {
-		t.Errorf("it retains\n%s\nafter\n%s", after, before)
-	}
 }
 
 // TestCheckpointOfTwoHalves: a checkpoint is refused if its state and its snapshot do not belong together.
 func TestCheckpointOfTwoHalves(t *testing.T) {
-	d := newDurable(t, 1)
-	d.boot(0)
-	d.load(0, 100, 0)
-	d.awaitCheckpoint(0)
-	if err := d.halt(0); err != nil {
-		t.Fatal(err)
-	}
-	s, err := store.Open(store.Config{Dir: d.path(0)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := s.Recovered()
-	segment, err := s.Rotate()
-	if err == nil {
-		changes := map[string][]byte{}
-		err = s.State(func(key, value []byte) error {
-			if strings.Contains(string(value), "0/0") && len(changes) == 0 {
-				changes[string(key)] = nil // a retained message is missing
-			}
-			return nil
-		})
-		err = errors.Join(err, s.Commit(store.Checkpoint{Segment: segment, Base: found.Base, Meta: found.Meta, Changes: changes}))
-	}
-	if err := errors.Join(err, s.Close()); err != nil {
-		t.Fatal(err)
-	}
-	d.boot(0)
-	eventually(t, "it ends", func() bool { return d.members[0].ended() })
-	if err := d.halt(0); !errors.Is(err, node.ErrCorrupt) {
-		t.Errorf("it ended with %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 1)
+		d.boot(0)
+		d.load(0, 100, 0)
+		d.awaitCheckpoint(0)
+		if err := d.halt(0); err != nil {
+			t.Fatal(err)
+		}
+		s, err := store.Open(store.Config{Dir: d.path(0)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := s.Recovered()
+		segment, err := s.Rotate()
+		if err == nil {
+			changes := map[string][]byte{}
+			err = s.State(func(key, value []byte) error {
+				if strings.Contains(string(value), "0/0") && len(changes) == 0 {
+					changes[string(key)] = nil // a retained message is missing
+				}
+				return nil
+			})
+			err = errors.Join(err, s.Commit(store.Checkpoint{Segment: segment, Base: found.Base, Meta: found.Meta, Changes: changes}))
+		}
+		if err := errors.Join(err, s.Close()); err != nil {
+			t.Fatal(err)
+		}
+		d.boot(0)
+		eventually(t, "it ends", func() bool { return d.members[0].ended() })
+		if err := d.halt(0); !errors.Is(err, node.ErrCorrupt) {
+			t.Errorf("it ended with %v", err)
+		}
+	})
 }
 
 // brokenDisk is a disk whose checkpoint cannot be read.
@@ -172,45 +178,47 @@ func TestPeersAreNotToldOfTheDisk(t *testing.T) {
 
 // TestPeersComeAndGoWhileTheDiskIsStuck: connection changes wait and none is lost, and the node can still be stopped.
 func TestPeersComeAndGoWhileTheDiskIsStuck(t *testing.T) {
-	log := witness(t)
-	c := newCluster(t, 4, func(i int, cfg *node.Config) {
-		if i == 0 {
-			cfg.Disk = log
-		}
-	})
-	c.start(0, 1, 2, 3)
-	c.submit(0, 0, 10)
-	c.awaitAgreement(11, 0, 1, 2, 3)
-	n := c.members[0].node
-	stick := func() {
-		log.fail(errors.New("no space left"))
-		if err := n.Pool().TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}); err != nil {
-			t.Error(err)
-		}
-		eventually(t, "it says so", func() bool { return n.Status().Disk != "" && !n.Quorum() && n.Stalled() })
-	}
-	stick()
-	var restless sync.WaitGroup
-	for peer := 1; peer < 4; peer++ {
-		restless.Go(func() {
-			for range 10 {
-				c.disconnect(0, peer)
-				c.connect(0, peer)
-			}
-			if peer == 3 {
-				c.disconnect(0, peer)
+	synctest.Test(t, func(t *testing.T) {
+		log := witness(t)
+		c := newCluster(t, 4, func(i int, cfg *node.Config) {
+			if i == 0 {
+				cfg.Disk = log
 			}
 		})
-	}
-	time.Sleep(10 * time.Millisecond) // so that mailboxes are full, which the test needs not
-	log.fail(nil)
-	restless.Wait()
-	eventually(t, "it knows who is there", func() bool { return n.Status().Connected == 2 && n.Quorum() })
-	c.submit(1, 0, 10)
-	c.awaitAgreement(23, 0, 1, 2)
-	stick()
-	if err := c.members[0].stop(); err != nil { // before it is cut off, which waits for it to hear what was sent
-		t.Error(err)
-	}
-	c.kill(0)
+		c.start(0, 1, 2, 3)
+		c.submit(0, 0, 10)
+		c.awaitAgreement(11, 0, 1, 2, 3)
+		n := c.members[0].node
+		stick := func() {
+			log.fail(errors.New("no space left"))
+			if err := n.Pool().TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}); err != nil {
+				t.Error(err)
+			}
+			eventually(t, "it says so", func() bool { return n.Status().Disk != "" && !n.Quorum() && n.Stalled() })
+		}
+		stick()
+		var restless sync.WaitGroup
+		for peer := 1; peer < 4; peer++ {
+			restless.Go(func() {
+				for range 10 {
+					c.disconnect(0, peer)
+					c.connect(0, peer)
+				}
+				if peer == 3 {
+					c.disconnect(0, peer)
+				}
+			})
+		}
+		synctest.Wait() // until the mailboxes are full
+		log.fail(nil)
+		restless.Wait()
+		eventually(t, "it knows who is there", func() bool { return n.Status().Connected == 2 && n.Quorum() })
+		c.submit(1, 0, 10)
+		c.awaitAgreement(23, 0, 1, 2)
+		stick()
+		if err := c.members[0].stop(); err != nil { // before it is cut off, which waits for it to hear what was sent
+			t.Error(err)
+		}
+		c.kill(0)
+	})
 }

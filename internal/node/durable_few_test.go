@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node"
@@ -45,7 +46,7 @@ func TestWipedNodeOfFew(t *testing.T) {
 	}{{2, false}, {3, false}, {3, true}} {
 		t.Run(fmt.Sprintf("%d nodes, votes lost %v", c.members, c.lose), func(t *testing.T) {
 			t.Parallel()
-			wipeOneOf(t, c.members, c.lose)
+			synctest.Test(t, func(t *testing.T) { wipeOneOf(t, c.members, c.lose) })
 		})
 	}
 }

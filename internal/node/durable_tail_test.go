@@ -5,6 +5,7 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
@@ -62,59 +63,61 @@ func TestLogBehindACheckpoint(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	d := newDurable(t, 4)
-	d.keep = -1
-	for i := range d.configs {
-		d.configs[i].Limits = driver.Limits{KeptEvents: 32}
-	}
-	d.boot(0, 1, 2, 3)
-	d.load(0, 300, 0, 1, 2, 3)
-	for i := range 4 {
-		d.awaitCheckpoint(i)
-	}
-	d.mustHalt(3, nil)
-	if _, err := store.SetAside(d.path(3), "wiped"); err != nil {
-		t.Fatal(err)
-	}
-	d.hurry(3, 10)
-	g := &gated{network: d.members[3].net, open: make(chan struct{})}
-	release := sync.OnceFunc(func() { close(g.open) })
-	t.Cleanup(release)
-	d.members[3].transport = g
-	d.boot(3)
-	eventually(t, "it fetches records", func() bool {
-		d.load(10_000+int(d.members[0].node.Status().Index), 20, 0, 1, 2)
-		_, records, _ := g.asked()
-		return records > 0
-	})
-	var before [3]uint64
-	for i := range before {
-		before[i] = d.stores[i].Stats().Checkpoints
-	}
-	round := d.members[0].node.Status().Round
-	eventually(t, "the others are far ahead, and have made checkpoints", func() bool {
-		d.load(1<<20+int(d.members[0].node.Status().Index), 20, 0, 1, 2)
-		ahead := d.members[0].node.Status().Round > round+100
-		for i := range before {
-			ahead = ahead && d.stores[i].Stats().Checkpoints > before[i]+1
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.keep = -1
+		for i := range d.configs {
+			d.configs[i].Limits = driver.Limits{KeptEvents: 32}
 		}
-		return ahead
+		d.boot(0, 1, 2, 3)
+		d.load(0, 300, 0, 1, 2, 3)
+		for i := range 4 {
+			d.awaitCheckpoint(i)
+		}
+		d.mustHalt(3, nil)
+		if _, err := store.SetAside(d.path(3), "wiped"); err != nil {
+			t.Fatal(err)
+		}
+		d.hurry(3, 10)
+		g := &gated{network: d.members[3].net, open: make(chan struct{})}
+		release := sync.OnceFunc(func() { close(g.open) })
+		t.Cleanup(release)
+		d.members[3].transport = g
+		d.boot(3)
+		eventually(t, "it fetches records", func() bool {
+			d.load(10_000+int(d.members[0].node.Status().Index), 20, 0, 1, 2)
+			_, records, _ := g.asked()
+			return records > 0
+		})
+		var before [3]uint64
+		for i := range before {
+			before[i] = d.stores[i].Stats().Checkpoints
+		}
+		round := d.members[0].node.Status().Round
+		eventually(t, "the others are far ahead, and have made checkpoints", func() bool {
+			d.load(1<<20+int(d.members[0].node.Status().Index), 20, 0, 1, 2)
+			ahead := d.members[0].node.Status().Round > round+100
+			for i := range before {
+				ahead = ahead && d.stores[i].Stats().Checkpoints > before[i]+1
+			}
+			return ahead
+		})
+		release()
+		eventually(t, "it has installed a checkpoint", func() bool { return d.members[3].ended() })
+		d.mustHalt(3, node.ErrInstalled)
+		offers, _, logs := g.asked()
+		d.hurry(3, 0.1)
+		d.boot(3)
+		eventually(t, "it has asked for a log and takes part", func() bool {
+			ready, _ := d.members[3].node.Ready()
+			_, _, asked := g.asked()
+			return ready && asked > logs || d.members[3].ended()
+		})
+		if again, _, asked := g.asked(); again != offers || asked == logs {
+			t.Errorf("it asked for %d offers and then %d, for %d logs and then %d", offers, again-offers, logs, asked-logs)
+		}
+		mark := d.agree(0, 0, 1, 2, 3)
+		d.load(1<<30, 50, 0, 1, 2, 3)
+		d.agree(mark.Index+200, 0, 1, 2, 3)
 	})
-	release()
-	eventually(t, "it has installed a checkpoint", func() bool { return d.members[3].ended() })
-	d.mustHalt(3, node.ErrInstalled)
-	offers, _, logs := g.asked()
-	d.hurry(3, 0.1)
-	d.boot(3)
-	eventually(t, "it has asked for a log and takes part", func() bool {
-		ready, _ := d.members[3].node.Ready()
-		_, _, asked := g.asked()
-		return ready && asked > logs || d.members[3].ended()
-	})
-	if again, _, asked := g.asked(); again != offers || asked == logs {
-		t.Errorf("it asked for %d offers and then %d, for %d logs and then %d", offers, again-offers, logs, asked-logs)
-	}
-	mark := d.agree(0, 0, 1, 2, 3)
-	d.load(1<<30, 50, 0, 1, 2, 3)
-	d.agree(mark.Index+200, 0, 1, 2, 3)
 }

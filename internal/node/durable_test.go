@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -42,6 +43,7 @@ func newDurable(t testing.TB, n int) *durable {
 		dir: t.TempDir(), stores: make([]*store.Store, n), outages: make([]int, n), syncing: make([]context.CancelFunc, n), flight: 100,
 	}
 	d.cluster = newCluster(t, n, func(_ int, cfg *node.Config) { d.configs = append(d.configs, *cfg) })
+	d.latency = 5 * time.Millisecond
 	t.Cleanup(func() {
 		for i := range d.stores {
 			d.halt(i)
@@ -197,40 +199,44 @@ func (d *durable) awaitCheckpoint(i int) {
 
 // TestAllRestart: after all have stopped at once, they go on where they were.
 func TestAllRestart(t *testing.T) {
-	d := newDurable(t, 4)
-	d.boot(0, 1, 2, 3)
-	for round := range 3 {
-		d.load(1000*round, 300, 0, 1, 2, 3)
-		before := d.agree(0, 0, 1, 2, 3)
-		for i := range 4 {
-			if err := d.halt(i); err != nil {
-				t.Fatalf("node %d: %v", i, err)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.boot(0, 1, 2, 3)
+		for round := range 3 {
+			d.load(1000*round, 300, 0, 1, 2, 3)
+			before := d.agree(0, 0, 1, 2, 3)
+			for i := range 4 {
+				if err := d.halt(i); err != nil {
+					t.Fatalf("node %d: %v", i, err)
+				}
+			}
+			d.boot(0, 1, 2, 3)
+			if after := d.agree(before.Index, 0, 1, 2, 3); after.Index == before.Index && after != before {
+				t.Fatalf("at index %d the hash is %s, it was %s", after.Index, after.Hash, before.Hash)
 			}
 		}
-		d.boot(0, 1, 2, 3)
-		if after := d.agree(before.Index, 0, 1, 2, 3); after.Index == before.Index && after != before {
-			t.Fatalf("at index %d the hash is %s, it was %s", after.Index, after.Hash, before.Hash)
-		}
-	}
+	})
 }
 
 // TestOneRestartsAlone: a node without peers has all its data after a restart.
 func TestOneRestartsAlone(t *testing.T) {
-	d := newDurable(t, 1)
-	d.boot(0)
-	d.load(0, 500, 0)
-	d.awaitCheckpoint(0)
-	d.load(1000, 100, 0)
-	before, retained := d.agree(0, 0), d.retained(0)
-	if err := d.halt(0); err != nil {
-		t.Fatal(err)
-	}
-	d.boot(0)
-	eventually(t, "it is active", func() bool { return d.members[0].node.Status().State == "active" })
-	if d.retained(0) != retained || d.agree(before.Index, 0).Index < before.Index {
-		t.Errorf("it retains %s, it was %s", d.retained(0), retained)
-	}
-	d.load(5000, 100, 0)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 1)
+		d.boot(0)
+		d.load(0, 500, 0)
+		d.awaitCheckpoint(0)
+		d.load(1000, 100, 0)
+		before, retained := d.agree(0, 0), d.retained(0)
+		if err := d.halt(0); err != nil {
+			t.Fatal(err)
+		}
+		d.boot(0)
+		eventually(t, "it is active", func() bool { return d.members[0].node.Status().State == "active" })
+		if d.retained(0) != retained || d.agree(before.Index, 0).Index < before.Index {
+			t.Errorf("it retains %s, it was %s", d.retained(0), retained)
+		}
+		d.load(5000, 100, 0)
+	})
 }
 
 // TestWipedNodeFetches: a node whose disk was lost fetches a checkpoint from the others, who do not hold the events from
@@ -239,66 +245,70 @@ func TestWipedNodeFetches(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	d := newDurable(t, 4)
-	d.keep = -1
-	d.boot(0, 1, 2, 3)
-	eventually(t, "the first events are ancient", func() bool {
-		d.load(1000*int(d.members[0].node.Status().Round), 50, 0, 1, 2, 3)
-		return d.members[0].node.Status().Round > 2*consensus.DefaultRoundsKept
-	})
-	for i := range 4 {
-		d.awaitCheckpoint(i)
-	}
-	d.agree(0, 0, 1, 2, 3)
-	for i := range 4 {
-		if err := d.halt(i); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.keep = -1
+		d.boot(0, 1, 2, 3)
+		eventually(t, "the first events are ancient", func() bool {
+			d.load(1000*int(d.members[0].node.Status().Round), 50, 0, 1, 2, 3)
+			return d.members[0].node.Status().Round > 2*consensus.DefaultRoundsKept
+		})
+		for i := range 4 {
+			d.awaitCheckpoint(i)
 		}
-	}
-	dir, err := store.SetAside(d.path(3), "wiped")
-	if err != nil || dir == d.path(3) {
-		t.Fatal(dir, err)
-	}
-	d.boot(0, 1, 2, 3) // restarted from their checkpoints, 0 to 2 have no older events
-	d.load(10_000, 50, 0, 1, 2)
-	eventually(t, "the wiped node has installed a checkpoint", func() bool { return d.members[3].ended() })
-	if err := d.halt(3); !errors.Is(err, node.ErrInstalled) {
-		t.Fatalf("it ended with %v", err)
-	}
-	d.boot(3)
-	mark := d.agree(0, 0, 1, 2, 3)
-	d.load(20_000, 50, 0, 1, 2, 3)
-	d.agree(mark.Index+200, 0, 1, 2, 3)
+		d.agree(0, 0, 1, 2, 3)
+		for i := range 4 {
+			if err := d.halt(i); err != nil {
+				t.Fatal(err)
+			}
+		}
+		dir, err := store.SetAside(d.path(3), "wiped")
+		if err != nil || dir == d.path(3) {
+			t.Fatal(dir, err)
+		}
+		d.boot(0, 1, 2, 3) // restarted from their checkpoints, 0 to 2 have no older events
+		d.load(10_000, 50, 0, 1, 2)
+		eventually(t, "the wiped node has installed a checkpoint", func() bool { return d.members[3].ended() })
+		if err := d.halt(3); !errors.Is(err, node.ErrInstalled) {
+			t.Fatalf("it ended with %v", err)
+		}
+		d.boot(3)
+		mark := d.agree(0, 0, 1, 2, 3)
+		d.load(20_000, 50, 0, 1, 2, 3)
+		d.agree(mark.Index+200, 0, 1, 2, 3)
+	})
 }
 
 // TestOneStateGoesWrong: a node with a flipped byte in memory votes differently from the others as soon as that has an effect. It
 // stops, and comes back with the cluster's state; the others are not disturbed.
 func TestOneStateGoesWrong(t *testing.T) {
-	d := newDurable(t, 4)
-	d.keep = -1
-	d.boot(0, 1, 2, 3)
-	d.load(0, 300, 0, 1, 2, 3)
-	d.agree(0, 0, 1, 2, 3) // or what is still to be applied there could set the message anew
-	err := d.members[2].node.Do(func(m *replica.Machine) {
-		m.Retained("0/0", "", func(r replica.Retained) bool { r.Message.Payload[0] ^= 1; return true })
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.keep = -1
+		d.boot(0, 1, 2, 3)
+		d.load(0, 300, 0, 1, 2, 3)
+		d.agree(0, 0, 1, 2, 3) // or what is still to be applied there could set the message anew
+		err := d.members[2].node.Do(func(m *replica.Machine) {
+			m.Retained("0/0", "", func(r replica.Retained) bool { r.Message.Payload[0] ^= 1; return true })
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		subscribe := &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "0/#", QoS: 1}}}
+		if err := d.members[0].node.Pool().TrySubmit(fair.Key{}, subscribe, replica.Token{}); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the node is fenced", func() bool {
+			d.load(10_000+int(d.members[0].node.Status().Index), 20, 0, 1, 3)
+			return d.members[2].ended()
+		})
+		if err := d.halt(2); !errors.Is(err, node.ErrDiverged) {
+			t.Fatalf("it ended with %v", err)
+		}
+		d.startAfresh(2)
+		d.load(1<<30, 50, 0, 1, 2, 3)
+		d.agree(0, 0, 1, 2, 3)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	subscribe := &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "0/#", QoS: 1}}}
-	if err := d.members[0].node.Pool().TrySubmit(fair.Key{}, subscribe, replica.Token{}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the node is fenced", func() bool {
-		d.load(10_000+int(d.members[0].node.Status().Index), 20, 0, 1, 3)
-		return d.members[2].ended()
-	})
-	if err := d.halt(2); !errors.Is(err, node.ErrDiverged) {
-		t.Fatalf("it ended with %v", err)
-	}
-	d.startAfresh(2)
-	d.load(1<<30, 50, 0, 1, 2, 3)
-	d.agree(0, 0, 1, 2, 3)
 }
 
 // startAfresh starts a halted member with an empty disk, and restarts it once it has fetched a checkpoint.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/recovery"
@@ -72,105 +73,111 @@ func TestCopiesOfDifferentTimes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	for _, order := range [][]int{{0, 1, 2, 3}, {3, 2, 1, 0}} {
-		d := newDurable(t, 4)
-		d.boot(0, 1, 2, 3)
-		copies := make([]string, 4)
-		var newest node.Mark
-		for i := range copies {
-			d.load(1000*i, 200, 0, 1, 2, 3)
-			newest = d.agree(0, 0, 1, 2, 3)
-			copies[i] = d.copied(i)
-			d.active(0, i)
-		}
-		d.load(10_000, 200, 0, 1, 2, 3)
-		for i := range copies {
-			if err := d.halt(i); err != nil {
-				t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		for _, order := range [][]int{{0, 1, 2, 3}, {3, 2, 1, 0}} {
+			d := newDurable(t, 4)
+			d.boot(0, 1, 2, 3)
+			copies := make([]string, 4)
+			var newest node.Mark
+			for i := range copies {
+				d.load(1000*i, 200, 0, 1, 2, 3)
+				newest = d.agree(0, 0, 1, 2, 3)
+				copies[i] = d.copied(i)
+				d.active(0, i)
 			}
-			d.restore(i, copies[i])
+			d.load(10_000, 200, 0, 1, 2, 3)
+			for i := range copies {
+				if err := d.halt(i); err != nil {
+					t.Fatal(err)
+				}
+				d.restore(i, copies[i])
+			}
+			for _, i := range order {
+				d.boot(i)
+			}
+			d.active(1, 0, 1, 2, 3)
+			if mark := d.agree(0, 0, 1, 2, 3); mark.Index < newest.Index {
+				t.Errorf("order %v: they go on from index %d, and the newest copy had %d", order, mark.Index, newest.Index)
+			}
+			d.load(20_000, 100, 0, 1, 2, 3)
+			d.agree(0, 0, 1, 2, 3)
 		}
-		for _, i := range order {
-			d.boot(i)
-		}
-		d.active(1, 0, 1, 2, 3)
-		if mark := d.agree(0, 0, 1, 2, 3); mark.Index < newest.Index {
-			t.Errorf("order %v: they go on from index %d, and the newest copy had %d", order, mark.Index, newest.Index)
-		}
-		d.load(20_000, 100, 0, 1, 2, 3)
-		d.agree(0, 0, 1, 2, 3)
-	}
+	})
 }
 
 // TestOneOfTheCopiesIsGone: three of four members wait for the fourth, whose copy may be the newest, until each has been told to go
 // on without it.
 func TestOneOfTheCopiesIsGone(t *testing.T) {
-	d := newDurable(t, 4)
-	d.boot(0, 1, 2, 3)
-	copies := make([]string, 3)
-	for i := range copies {
-		d.load(1000*i, 100, 0, 1, 2, 3)
-		copies[i] = d.copied(i)
-		d.active(0, i)
-	}
-	mark := d.agree(0, 0, 1, 2, 3)
-	for i := range 4 {
-		if err := d.halt(i); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.boot(0, 1, 2, 3)
+		copies := make([]string, 3)
+		for i := range copies {
+			d.load(1000*i, 100, 0, 1, 2, 3)
+			copies[i] = d.copied(i)
+			d.active(0, i)
 		}
-	}
-	for i, dir := range copies {
-		d.restore(i, dir)
-		d.boot(i)
-	}
-	for i := range copies {
-		d.awaitReason(i, "waiting for member 3: too many members have lost events that they signed"+recovery.HowToFound)
-	}
-	for i := range copies {
-		if without, err := d.members[i].node.Found(); err != nil || !slices.Equal(without, []int{3}) {
-			t.Fatalf("node %d goes on without %v: %v", i, without, err)
-		}
-	}
-	d.active(1, 0, 1, 2)
-	d.load(10_000, 100, 0, 1, 2)
-	d.boot(3) // with all its data, which are of the epoch that is over
-	d.active(1, 0, 1, 2, 3)
-	if got := d.agree(0, 0, 1, 2, 3); got.Index < mark.Index {
-		t.Errorf("they go on from index %d, and the newest copy had %d at least", got.Index, mark.Index)
-	}
-}
-
-// TestDisksAreLostAfterAnEpochBegan: nobody has voted on a later checkpoint yet, so the epoch's link certifies the first one.
-func TestDisksAreLostAfterAnEpochBegan(t *testing.T) {
-	all := []int{0, 1, 2, 3}
-	d := newDurable(t, 4)
-	d.boot(all...)
-	copies := make([]string, 2)
-	for i := range copies {
-		d.load(1000*i, 100, all...)
-		copies[i] = d.copied(i)
-		d.active(0, i)
-	}
-	d.load(5000, 100, all...)
-	mark := d.agree(0, all...)
-	restart := func(prepare func()) {
-		for _, i := range all {
+		mark := d.agree(0, 0, 1, 2, 3)
+		for i := range 4 {
 			if err := d.halt(i); err != nil {
 				t.Fatal(err)
 			}
 		}
-		prepare()
-		d.boot(all...)
-	}
-	restart(func() { d.restore(0, copies[0]); d.restore(1, copies[1]) })
-	d.active(1, all...)
-	restart(func() {
-		if err := errors.Join(os.RemoveAll(d.path(0)), os.RemoveAll(d.path(1))); err != nil {
-			t.Fatal(err)
+		for i, dir := range copies {
+			d.restore(i, dir)
+			d.boot(i)
+		}
+		for i := range copies {
+			d.awaitReason(i, "waiting for member 3: too many members have lost events that they signed"+recovery.HowToFound)
+		}
+		for i := range copies {
+			if without, err := d.members[i].node.Found(); err != nil || !slices.Equal(without, []int{3}) {
+				t.Fatalf("node %d goes on without %v: %v", i, without, err)
+			}
+		}
+		d.active(1, 0, 1, 2)
+		d.load(10_000, 100, 0, 1, 2)
+		d.boot(3) // with all its data, which are of the epoch that is over
+		d.active(1, 0, 1, 2, 3)
+		if got := d.agree(0, 0, 1, 2, 3); got.Index < mark.Index {
+			t.Errorf("they go on from index %d, and the newest copy had %d at least", got.Index, mark.Index)
 		}
 	})
-	d.active(2, all...)
-	if got := d.agree(0, all...); got.Index < mark.Index {
-		t.Errorf("they go on from index %d, and had come to %d", got.Index, mark.Index)
-	}
+}
+
+// TestDisksAreLostAfterAnEpochBegan: nobody has voted on a later checkpoint yet, so the epoch's link certifies the first one.
+func TestDisksAreLostAfterAnEpochBegan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := []int{0, 1, 2, 3}
+		d := newDurable(t, 4)
+		d.boot(all...)
+		copies := make([]string, 2)
+		for i := range copies {
+			d.load(1000*i, 100, all...)
+			copies[i] = d.copied(i)
+			d.active(0, i)
+		}
+		d.load(5000, 100, all...)
+		mark := d.agree(0, all...)
+		restart := func(prepare func()) {
+			for _, i := range all {
+				if err := d.halt(i); err != nil {
+					t.Fatal(err)
+				}
+			}
+			prepare()
+			d.boot(all...)
+		}
+		restart(func() { d.restore(0, copies[0]); d.restore(1, copies[1]) })
+		d.active(1, all...)
+		restart(func() {
+			if err := errors.Join(os.RemoveAll(d.path(0)), os.RemoveAll(d.path(1))); err != nil {
+				t.Fatal(err)
+			}
+		})
+		d.active(2, all...)
+		if got := d.agree(0, all...); got.Index < mark.Index {
+			t.Errorf("they go on from index %d, and had come to %d", got.Index, mark.Index)
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/node/recovery"
 	"github.com/foxmq/foxmq/internal/store"
@@ -14,15 +15,15 @@ import (
 func TestThreeOfFourDisksAreLost(t *testing.T) {
 	t.Run("the fourth runs on", func(t *testing.T) {
 		t.Parallel()
-		loseThree(t, 100, false)
+		synctest.Test(t, func(t *testing.T) { loseThree(t, 100, false) })
 	})
 	t.Run("the fourth starts last", func(t *testing.T) {
 		t.Parallel()
-		loseThree(t, 0, true)
+		synctest.Test(t, func(t *testing.T) { loseThree(t, 0, true) })
 	})
 	t.Run("it has only a checkpoint", func(t *testing.T) {
 		t.Parallel()
-		loseThree(t, 100, true)
+		synctest.Test(t, func(t *testing.T) { loseThree(t, 100, true) })
 	})
 }
 
@@ -90,22 +91,24 @@ func TestFoundedByTheOperatorsWord(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	d := newDurable(t, 4)
-	d.boot(0, 1)
-	d.awaitReason(0, "waiting for members 2, 3 to found the cluster; start every member, or see foxmq found --help")
-	if _, err := d.members[0].node.Found(); err == nil {
-		t.Error("two of four found a cluster")
-	}
-	d.boot(2)
-	d.awaitReason(0, "waiting for member 3 to found the cluster; start every member, or see foxmq found --help")
-	if without, err := d.members[0].node.Found(); err != nil || !slices.Equal(without, []int{3}) {
-		t.Fatalf("founded without %d: %v", without, err)
-	}
-	d.load(0, 50, 0, 1, 2)
-	if _, err := d.members[1].node.Found(); !errors.Is(err, recovery.ErrNotFounding) {
-		t.Errorf("once more: %v", err)
-	}
-	d.boot(3)
-	d.load(1000, 50, 3)
-	d.agree(204, 0, 1, 2, 3)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.boot(0, 1)
+		d.awaitReason(0, "waiting for members 2, 3 to found the cluster; start every member, or see foxmq found --help")
+		if _, err := d.members[0].node.Found(); err == nil {
+			t.Error("two of four found a cluster")
+		}
+		d.boot(2)
+		d.awaitReason(0, "waiting for member 3 to found the cluster; start every member, or see foxmq found --help")
+		if without, err := d.members[0].node.Found(); err != nil || !slices.Equal(without, []int{3}) {
+			t.Fatalf("founded without %d: %v", without, err)
+		}
+		d.load(0, 50, 0, 1, 2)
+		if _, err := d.members[1].node.Found(); !errors.Is(err, recovery.ErrNotFounding) {
+			t.Errorf("once more: %v", err)
+		}
+		d.boot(3)
+		d.load(1000, 50, 3)
+		d.agree(204, 0, 1, 2, 3)
+	})
 }

@@ -110,58 +110,64 @@ func (p *puppet) status() node.PeerStatus { return p.members[0].node.Status().Pe
 
 // TestForgeriesAreToldApart: a forged message gives an error, for which the transport disconnects the peer.
 func TestForgeriesAreToldApart(t *testing.T) {
-	p := newPuppet(t)
-	own := p.event(event.Event{Seq: 1, BirthRound: 1})
-	forged := *own
-	forged.Signature[5]++
-	foreign := p.vote(64)
-	foreign.Creator = 2
-	unsigned := p.vote(128)
-	unsigned.Signature[5]++
-	for name, m := range map[string]*event.Message{
-		"event":                        {Events: []*event.Event{own, &forged}},
-		"vote of another":              {Votes: []event.Vote{foreign}},
-		"vote with a bad signature":    {Votes: []event.Vote{unsigned}},
-		"vote where there can be none": {Votes: []event.Vote{p.vote(65)}},
-	} {
-		if err := p.members[0].node.Message(3, m); err == nil {
-			t.Errorf("%s: taken", name)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPuppet(t)
+		own := p.event(event.Event{Seq: 1, BirthRound: 1})
+		forged := *own
+		forged.Signature[5]++
+		foreign := p.vote(64)
+		foreign.Creator = 2
+		unsigned := p.vote(128)
+		unsigned.Signature[5]++
+		for name, m := range map[string]*event.Message{
+			"event":                        {Events: []*event.Event{own, &forged}},
+			"vote of another":              {Votes: []event.Vote{foreign}},
+			"vote with a bad signature":    {Votes: []event.Vote{unsigned}},
+			"vote where there can be none": {Votes: []event.Vote{p.vote(65)}},
+		} {
+			if err := p.members[0].node.Message(3, m); err == nil {
+				t.Errorf("%s: taken", name)
+			}
 		}
-	}
-	if s := p.status(); s.BadSignatures != 4 {
-		t.Errorf("counted: %+v", s)
-	}
-	p.expectOrder()
+		if s := p.status(); s.BadSignatures != 4 {
+			t.Errorf("counted: %+v", s)
+		}
+		p.expectOrder()
+	})
 }
 
 // TestFarOffVotesHarmNobody: sends votes for a state that nobody has, on rounds that never come, and more of them than are kept.
 func TestFarOffVotesHarmNobody(t *testing.T) {
-	p := newPuppet(t)
-	for i := range uint64(200) {
-		if err := p.tell(func() *event.Message { return &event.Message{Votes: []event.Vote{p.vote(1<<40 + i*64)}} }); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPuppet(t)
+		for i := range uint64(200) {
+			if err := p.tell(func() *event.Message { return &event.Message{Votes: []event.Vote{p.vote(1<<40 + i*64)}} }); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	p.expectOrder()
+		p.expectOrder()
+	})
 }
 
 // TestForksAreReported: a member makes hundreds of events with one sequence number. Few are accepted, one line is logged, and the
 // others go on.
 func TestForksAreReported(t *testing.T) {
-	p := newPuppet(t)
-	for i := range 300 {
-		e := p.event(event.Event{Seq: 1, BirthRound: 1, Time: int64(i)})
-		if err := p.tell(func() *event.Message { return &event.Message{Events: []*event.Event{e}} }); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPuppet(t)
+		for i := range 300 {
+			e := p.event(event.Event{Seq: 1, BirthRound: 1, Time: int64(i)})
+			if err := p.tell(func() *event.Message { return &event.Message{Events: []*event.Event{e}} }); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	p.expectOrder()
-	eventually(t, "the forks are counted", func() bool { return p.status().Forks > 0 })
-	if s := p.status(); s.Forks > 8 {
-		t.Errorf("took in %d branches", s.Forks)
-	}
-	const says = "equivocation: member signed two events with one sequence number"
-	eventually(t, "it is logged", func() bool { return p.logs.FilterMessage(says).Len() == 1 })
+		p.expectOrder()
+		eventually(t, "the forks are counted", func() bool { return p.status().Forks > 0 })
+		if s := p.status(); s.Forks > 8 {
+			t.Errorf("took in %d branches", s.Forks)
+		}
+		const says = "equivocation: member signed two events with one sequence number"
+		eventually(t, "it is logged", func() bool { return p.logs.FilterMessage(says).Len() == 1 })
+	})
 }
 
 // id returns the id of an event that does not exist.
@@ -172,39 +178,43 @@ func id(i int) event.ID {
 // TestClaimsThatNeverComeAreGivenUp: a peer names thousands of events that do not exist. On one peer's claim, the node asks for no
 // more than fit into a message.
 func TestClaimsThatNeverComeAreGivenUp(t *testing.T) {
-	const honest = 64 // events that the honest ones may have told of meanwhile
-	p := newPuppet(t)
-	for k := range 20 {
-		var claims []event.Tip
-		for i := range event.MaxMessageIDs {
-			tip := event.Tip{Creator: i % 4, Seq: 1 << 30, ID: id(k<<20 + i)}
-			claims = append(claims, tip)
+	synctest.Test(t, func(t *testing.T) {
+		const honest = 64 // events that the honest ones may have told of meanwhile
+		p := newPuppet(t)
+		for k := range 20 {
+			var claims []event.Tip
+			for i := range event.MaxMessageIDs {
+				tip := event.Tip{Creator: i % 4, Seq: 1 << 30, ID: id(k<<20 + i)}
+				claims = append(claims, tip)
+			}
+			if err := p.tell(func() *event.Message { return &event.Message{Tips: slices.Clone(claims)} }); err != nil {
+				t.Fatal(err)
+			}
+			if s := p.members[0].node.Status(); s.Missing > event.MaxMessageIDs+honest {
+				t.Fatalf("%d events are asked for", s.Missing)
+			}
 		}
-		if err := p.tell(func() *event.Message { return &event.Message{Tips: slices.Clone(claims)} }); err != nil {
-			t.Fatal(err)
-		}
-		if s := p.members[0].node.Status(); s.Missing > event.MaxMessageIDs+honest {
-			t.Fatalf("%d events are asked for", s.Missing)
-		}
-	}
-	p.expectOrder()
-	eventually(t, "nothing is asked for any more", func() bool { return p.members[0].node.Status().Missing == 0 })
+		p.expectOrder()
+		eventually(t, "nothing is asked for any more", func() bool { return p.members[0].node.Status().Missing == 0 })
+	})
 }
 
 // TestEventsOfTheFutureDoNotPileUp: sends events of distant rounds, whose parents nobody has.
 func TestEventsOfTheFutureDoNotPileUp(t *testing.T) {
-	p := newPuppet(t)
-	for i := range 10 * waitingLimit {
-		parent := event.Parent{Creator: 3, Seq: 1 << 20, BirthRound: 1 << 30, ID: id(i)}
-		e := p.event(event.Event{Seq: 1<<20 + 1, BirthRound: 1<<30 + 1, Parents: []event.Parent{parent}})
-		if err := p.tell(func() *event.Message { return &event.Message{Events: []*event.Event{e}} }); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		p := newPuppet(t)
+		for i := range 10 * waitingLimit {
+			parent := event.Parent{Creator: 3, Seq: 1 << 20, BirthRound: 1 << 30, ID: id(i)}
+			e := p.event(event.Event{Seq: 1<<20 + 1, BirthRound: 1<<30 + 1, Parents: []event.Parent{parent}})
+			if err := p.tell(func() *event.Message { return &event.Message{Events: []*event.Event{e}} }); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	p.expectOrder()
-	if s := p.members[0].node.Status(); s.Waiting > 2*waitingLimit || s.Dropped < 8*waitingLimit {
-		t.Errorf("%d events wait, %d were forgotten", s.Waiting, s.Dropped)
-	}
+		p.expectOrder()
+		if s := p.members[0].node.Status(); s.Waiting > 2*waitingLimit || s.Dropped < 8*waitingLimit {
+			t.Errorf("%d events wait, %d were forgotten", s.Waiting, s.Dropped)
+		}
+	})
 }
 
 // TestFloodIsReadSlowly: a peer that keeps sending known events or empty messages gets only its share of the node's time. The test

@@ -28,7 +28,7 @@ func TestLargeState(t *testing.T) {
 		t.Skip("takes long; set FOXMQ_LONG")
 	}
 	d := newDurable(t, 4)
-	d.keep = -1
+	d.keep, d.latency = -1, 0
 	for i := range d.configs {
 		d.configs[i].Policy.MaxPayload = 256 << 10 // more rounds, and with them checkpoints, than a few large events make
 	}

@@ -158,8 +158,8 @@ func TestStartIsNoRise(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
 		n := promising(t, &versionFile{}, zap.New(core))
 		n.restored.Store(running)
-		n.levels.setLevel(2)
-		if said := logs.FilterMessage("machine level raised").Len() > 0; said != running || n.Level() != 2 {
+		n.levels.setLevel(level.Queues)
+		if said := logs.FilterMessage("machine level raised").Len() > 0; said != running || n.Level() != level.Queues {
 			t.Errorf("running %t: says %t", running, said)
 		}
 	}

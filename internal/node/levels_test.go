@@ -26,16 +26,6 @@ func (d *durable) version(i int) string {
 	return string(b)
 }
 
-// until waits until the condition holds.
-func until(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not after %v", what, patience)
-		}
-	}
-}
-
 const firstVersion = "foxmq data 1\n"
 
 var secondVersion = fmt.Sprintf("foxmq data 2, level %d\n", level.Highest)
@@ -43,48 +33,50 @@ var secondVersion = fmt.Sprintf("foxmq data 2, level %d\n", level.Highest)
 // TestClusterRisesWhenAllSpeakTheLevel simulates an upgrade of the last of four members. Then a member that lost its disk fetches a
 // state of the new level.
 func TestClusterRisesWhenAllSpeakTheLevel(t *testing.T) {
-	d := newDurable(t, 4)
-	var risen atomic.Int64
-	for i := range d.configs {
-		d.configs[i].RiseAfter = time.Second
-		d.configs[i].Risen = func(uint64) { risen.Add(1) }
-	}
-	d.configs[3].RiseAfter = 0
-	d.boot(0, 1, 2, 3)
-	d.load(0, 20, 0, 1, 2, 3)
-	until(t, "member 0 waits for member 3", func() bool {
-		s := d.members[0].node.Status().Level
-		return s.Level == 1 && s.Speaks == level.Highest && len(s.WaitsFor) == 1 && s.WaitsFor[0] == 3
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		var risen atomic.Int64
+		for i := range d.configs {
+			d.configs[i].RiseAfter = time.Second
+			d.configs[i].Risen = func(uint64) { risen.Add(1) }
+		}
+		d.configs[3].RiseAfter = 0
+		d.boot(0, 1, 2, 3)
+		d.load(0, 20, 0, 1, 2, 3)
+		eventually(t, "member 0 waits for member 3", func() bool {
+			s := d.members[0].node.Status().Level
+			return s.Level == 1 && s.Speaks == level.Highest && len(s.WaitsFor) == 1 && s.WaitsFor[0] == 3
+		})
+		for i := range d.members {
+			if got := d.version(i); got != firstVersion {
+				t.Errorf("node %d is in %q before the rise", i, got)
+			}
+		}
+		d.halt(3)
+		d.configs[3].RiseAfter = time.Second
+		d.boot(3)
+		for i, m := range d.members {
+			eventually(t, "all rise", func() bool { return m.node.Level() == level.Highest })
+			if got := d.version(i); got != secondVersion {
+				t.Errorf("node %d is in %q after the rise", i, got)
+			}
+		}
+		if got := risen.Load(); got != 4 {
+			t.Errorf("%d rises of four nodes", got)
+		}
+		d.load(100, 600, 0, 1, 2, 3)
+		d.awaitCheckpoint(0)
+		for i := range d.members {
+			d.halt(i)
+		}
+		d.boot(0, 1, 2, 3)
+		for _, m := range d.members {
+			eventually(t, "still at the level after a start", func() bool { return m.node.Level() == level.Highest })
+		}
+		d.load(1000, 20, 0, 1, 2, 3)
+		index := d.members[0].node.Status().Index
+		d.agree(index, 0, 1, 2, 3)
 	})
-	for i := range d.members {
-		if got := d.version(i); got != firstVersion {
-			t.Errorf("node %d is in %q before the rise", i, got)
-		}
-	}
-	d.halt(3)
-	d.configs[3].RiseAfter = time.Second
-	d.boot(3)
-	for i, m := range d.members {
-		until(t, "all rise", func() bool { return m.node.Level() == level.Highest })
-		if got := d.version(i); got != secondVersion {
-			t.Errorf("node %d is in %q after the rise", i, got)
-		}
-	}
-	if got := risen.Load(); got != 4 {
-		t.Errorf("%d rises of four nodes", got)
-	}
-	d.load(100, 600, 0, 1, 2, 3)
-	d.awaitCheckpoint(0)
-	for i := range d.members {
-		d.halt(i)
-	}
-	d.boot(0, 1, 2, 3)
-	for _, m := range d.members {
-		until(t, "still at the level after a start", func() bool { return m.node.Level() == level.Highest })
-	}
-	d.load(1000, 20, 0, 1, 2, 3)
-	index := d.members[0].node.Status().Index
-	d.agree(index, 0, 1, 2, 3)
 }
 
 // speechless is a network that drops all level promises.
@@ -99,60 +91,64 @@ func (s speechless) Request(ctx context.Context, peer int, request []byte) (io.R
 
 // TestWordLapses lets members give promises that raise no level, and checks that older programs are let in again.
 func TestWordLapses(t *testing.T) {
-	d := newDurable(t, 2)
-	var later atomic.Int64
-	start := time.Now()
-	for i := range d.configs {
-		d.configs[i].RiseAfter = time.Second
-		d.configs[i].Now = func() int64 { return start.UnixNano() + int64(time.Since(start)) + later.Load() }
-		d.members[i].transport = speechless{d.members[i].net}
-	}
-	d.boot(0, 1)
-	until(t, "member 0 gives its word", func() bool { return d.version(0) == secondVersion })
-	d.halt(1)
-	d.configs[1].RiseAfter = 0 // so that member 0 gives no other word
-	d.boot(1)
-	until(t, "member 0 waits for member 1", func() bool { return len(d.members[0].node.Status().Level.WaitsFor) == 1 })
-	d.halt(0)
-	d.boot(0)
-	if got := d.version(0); got != secondVersion {
-		t.Errorf("the start alone makes it %q", got)
-	}
-	until(t, "member 0 has heard of member 1", func() bool { return d.members[0].node.Quorum() })
-	until(t, "the word lapses", func() bool {
-		later.Add(int64(time.Second)) // a minute soon passes
-		return d.version(0) == firstVersion
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 2)
+		var later atomic.Int64
+		start := time.Now()
+		for i := range d.configs {
+			d.configs[i].RiseAfter = time.Second
+			d.configs[i].Now = func() int64 { return start.UnixNano() + int64(time.Since(start)) + later.Load() }
+			d.members[i].transport = speechless{d.members[i].net}
+		}
+		d.boot(0, 1)
+		eventually(t, "member 0 gives its word", func() bool { return d.version(0) == secondVersion })
+		d.halt(1)
+		d.configs[1].RiseAfter = 0 // so that member 0 gives no other word
+		d.boot(1)
+		eventually(t, "member 0 waits for member 1", func() bool { return len(d.members[0].node.Status().Level.WaitsFor) == 1 })
+		d.halt(0)
+		d.boot(0)
+		if got := d.version(0); got != secondVersion {
+			t.Errorf("the start alone makes it %q", got)
+		}
+		eventually(t, "member 0 has heard of member 1", func() bool { return d.members[0].node.Quorum() })
+		eventually(t, "the word lapses", func() bool {
+			later.Add(int64(time.Second)) // a minute soon passes
+			return d.version(0) == firstVersion
+		})
+		if got := d.members[0].node.Level(); got != 1 {
+			t.Errorf("at level %d", got)
+		}
 	})
-	if got := d.members[0].node.Level(); got != 1 {
-		t.Errorf("at level %d", got)
-	}
 }
 
 func TestMembersAreLeftOutByASupermajority(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	d := newDurable(t, 4)
-	for i := range d.configs {
-		d.configs[i].RiseAfter = time.Second
-	}
-	d.boot(0, 1, 2)
-	d.found(0)
-	for i := range 3 {
-		if err := d.members[i].node.LeaveOut([]int{3}); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		for i := range d.configs {
+			d.configs[i].RiseAfter = time.Second
 		}
-	}
-	for _, m := range d.members[:3] {
-		until(t, "three rise without the fourth", func() bool { return m.node.Level() == level.Highest })
-	}
-	d.boot(3)
-	until(t, "the fourth follows", func() bool { return d.members[3].node.Level() == level.Highest })
-	for _, wrong := range [][]int{{0}, {4}, {-1}, {1, 2}} {
-		if err := d.members[0].node.LeaveOut(wrong); err == nil {
-			t.Errorf("member 0 may leave out %v", wrong)
+		d.boot(0, 1, 2)
+		d.found(0)
+		for i := range 3 {
+			if err := d.members[i].node.LeaveOut([]int{3}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
+		for _, m := range d.members[:3] {
+			eventually(t, "three rise without the fourth", func() bool { return m.node.Level() == level.Highest })
+		}
+		d.boot(3)
+		eventually(t, "the fourth follows", func() bool { return d.members[3].node.Level() == level.Highest })
+		for _, wrong := range [][]int{{0}, {4}, {-1}, {1, 2}} {
+			if err := d.members[0].node.LeaveOut(wrong); err == nil {
+				t.Errorf("member 0 may leave out %v", wrong)
+			}
+		}
+	})
 }
 
 // TestNoWordsInVain: the level is not raised, because one member must wait longer or gives no promise. The others then neither lock

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/store"
@@ -22,26 +23,28 @@ func lives(few, many int) int {
 // TestAllLosePowerUnsynced: all computers lose power at once, and each keeps a different part of what it wrote since the last
 // background sync. What was synced everywhere survives, and all continue with one stream.
 func TestAllLosePowerUnsynced(t *testing.T) {
-	d := newDurable(t, 4)
-	d.onFaultyDisks(store.Flush, 3)
-	for life := range lives(2, 60) {
-		d.boot(d.all()...)
-		end := d.publish(life, d.all()...)
-		d.awaitMore(200, d.all()...)
-		synced := d.applied()
-		d.awaitSync()
-		d.awaitMore(200, d.all()...)
-		d.cutPower(d.all()...)
-		end()
-		d.boot(d.all()...)
-		for _, why := range d.reunite() {
-			t.Logf("life %d: %v", life, why)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.onFaultyDisks(store.Flush, 3)
+		for life := range lives(2, 60) {
+			d.boot(d.all()...)
+			end := d.publish(life, d.all()...)
+			d.awaitMore(200, d.all()...)
+			synced := d.applied()
+			d.awaitSync()
+			d.awaitMore(200, d.all()...)
+			d.cutPower(d.all()...)
+			end()
+			d.boot(d.all()...)
+			for _, why := range d.reunite() {
+				t.Logf("life %d: %v", life, why)
+			}
+			for i := range d.members {
+				d.assertKept(life, synced, i)
+			}
+			d.haltAll()
 		}
-		for i := range d.members {
-			d.assertKept(life, synced, i)
-		}
-		d.haltAll()
-	}
+	})
 }
 
 // TestOneKeepsMore: all computers lose power at once. One loses nothing, but comes back after the others have continued from what
@@ -51,48 +54,50 @@ func TestOneKeepsMore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	const last = 3
-	others := []int{0, 1, 2}
-	d := newDurable(t, 4)
-	d.onFaultyDisks(store.Flush, 4)
-	d.keep = -1
-	for i := range d.configs {
-		d.configs[i].Limits.KeptEvents = 1 << 13
-		d.configs[i].Policy.Reunion = 2e9
-	}
-	for life := range lives(1, 20) {
-		d.boot(d.all()...)
-		end := d.publish(2*life, d.all()...)
-		d.awaitMore(200, d.all()...)
-		synced := d.applied()
-		d.awaitSync()
-		_, release := d.holdSyncs(faultfs.ErrPower, others...)
-		d.awaitRounds(votingRounds, d.all()...)
-		d.pullPlugs(d.all()...)
-		release()
-		d.switchOff(d.all()...)
-		end()
-		for _, i := range others {
-			d.logs[i].RestartSynced()
+	synctest.Test(t, func(t *testing.T) {
+		const last = 3
+		others := []int{0, 1, 2}
+		d := newDurable(t, 4)
+		d.onFaultyDisks(store.Flush, 4)
+		d.keep = -1
+		for i := range d.configs {
+			d.configs[i].Limits.KeptEvents = 1 << 13
+			d.configs[i].Policy.Reunion = 2e9
 		}
-		d.logs[last].Restart(false)
+		for life := range lives(1, 20) {
+			d.boot(d.all()...)
+			end := d.publish(2*life, d.all()...)
+			d.awaitMore(200, d.all()...)
+			synced := d.applied()
+			d.awaitSync()
+			_, release := d.holdSyncs(faultfs.ErrPower, others...)
+			d.awaitRounds(votingRounds, d.all()...)
+			d.pullPlugs(d.all()...)
+			release()
+			d.switchOff(d.all()...)
+			end()
+			for _, i := range others {
+				d.logs[i].RestartSynced()
+			}
+			d.logs[last].Restart(false)
 
-		d.boot(others...)
-		end = d.publish(2*life+1, others...)
-		d.awaitRounds(2*votingRounds, others...)
-		end()
-		since := d.applied()[:last]
-		d.boot(last)
-		ends := d.reunite()
-		if len(ends) == 0 || !errors.Is(ends[0], node.ErrDiverged) {
-			t.Errorf("life %d: the one that kept more does not give way: %v", life, ends)
+			d.boot(others...)
+			end = d.publish(2*life+1, others...)
+			d.awaitRounds(2*votingRounds, others...)
+			end()
+			since := d.applied()[:last]
+			d.boot(last)
+			ends := d.reunite()
+			if len(ends) == 0 || !errors.Is(ends[0], node.ErrDiverged) {
+				t.Errorf("life %d: the one that kept more does not give way: %v", life, ends)
+			}
+			for i := range d.members {
+				d.assertKept(2*life, synced, i)
+				d.assertKept(2*life+1, since, i)
+			}
+			d.haltAll()
 		}
-		for i := range d.members {
-			d.assertKept(2*life, synced, i)
-			d.assertKept(2*life+1, since, i)
-		}
-		d.haltAll()
-	}
+	})
 }
 
 // awaitSync waits until everything that the members have written is on their disks. That takes two syncs, because directory entries

@@ -230,19 +230,21 @@ func TestReadyLeavesAnIdleClusterAlone(t *testing.T) {
 // TestReadyMeansUpToDate: a node that was away is only ready once it has applied what was ordered meanwhile, even if the others need
 // it for their quorum.
 func TestReadyMeansUpToDate(t *testing.T) {
-	d := newDurable(t, 4)
-	for i := range d.configs {
-		d.configs[i].Prove = true
-	}
-	d.boot(0, 1, 2, 3)
-	d.load(0, 50, 0, 1, 2, 3)
-	d.halt(2)
-	d.load(100, 1000, 0, 1, 3)
-	ordered := d.members[0].node.Status().Index
-	d.halt(3)
-	d.boot(2)
-	eventually(t, "it is ready", func() bool { is, _ := d.members[2].node.Ready(); return is })
-	if index := d.members[2].node.Status().Index; index < ordered {
-		t.Errorf("it is ready at index %d, and %d were ordered before it started", index, ordered)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		for i := range d.configs {
+			d.configs[i].Prove = true
+		}
+		d.boot(0, 1, 2, 3)
+		d.load(0, 50, 0, 1, 2, 3)
+		d.halt(2)
+		d.load(100, 1000, 0, 1, 3)
+		ordered := d.members[0].node.Status().Index
+		d.halt(3)
+		d.boot(2)
+		eventually(t, "it is ready", func() bool { is, _ := d.members[2].node.Ready(); return is })
+		if index := d.members[2].node.Status().Index; index < ordered {
+			t.Errorf("it is ready at index %d, and %d were ordered before it started", index, ordered)
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/store/faultfs"
@@ -12,44 +13,48 @@ import (
 // TestHungSyncInTheBackground: while a background sync of one node's log hangs, all nodes keep ordering, including that node's own
 // messages.
 func TestHungSyncInTheBackground(t *testing.T) {
-	d := newDurable(t, 4)
-	d.onFaultyDisks(store.Flush, 5)
-	d.flight = 20
-	d.boot(d.all()...)
-	end := d.publish(0, d.all()...)
-	hung, release := d.holdSyncs(nil, 0)
-	t.Cleanup(release)
-	<-hung
-	d.awaitRounds(votingRounds, d.all()...)
-	d.awaitMore(100, d.all()...)
-	release()
-	end()
-	d.awaitApplied()
-	d.agree(0, d.all()...)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.onFaultyDisks(store.Flush, 5)
+		d.flight = 20
+		d.boot(d.all()...)
+		end := d.publish(0, d.all()...)
+		hung, release := d.holdSyncs(nil, 0)
+		t.Cleanup(release)
+		<-hung
+		d.awaitRounds(votingRounds, d.all()...)
+		d.awaitMore(100, d.all()...)
+		release()
+		end()
+		d.awaitApplied()
+		d.agree(0, d.all()...)
+	})
 }
 
 // TestHungSyncBeforeAnEvent: while the sync before one node's next event hangs, its own messages wait and the others' do not.
 // Afterwards all are ordered.
 func TestHungSyncBeforeAnEvent(t *testing.T) {
-	d := newDurable(t, 4)
-	d.onFaultyDisks(store.Sync, 6)
-	d.boot(d.all()...)
-	end := d.publish(0, d.all()...)
-	d.awaitMore(1, d.all()...)
-	hung, release := d.holdSyncs(nil, 0)
-	t.Cleanup(release)
-	<-hung
-	d.awaitMore(200, 1, 2, 3)
-	before := d.members[0].published()
-	d.awaitMore(200, 1, 2, 3)
-	if after := d.members[0].published(); after != before {
-		t.Errorf("%d messages of a node whose disk hangs were ordered", after-before)
-	}
-	release()
-	d.awaitMore(1, 0)
-	end()
-	d.awaitApplied()
-	d.agree(0, d.all()...)
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		d.onFaultyDisks(store.Sync, 6)
+		d.boot(d.all()...)
+		end := d.publish(0, d.all()...)
+		d.awaitMore(1, d.all()...)
+		hung, release := d.holdSyncs(nil, 0)
+		t.Cleanup(release)
+		<-hung
+		d.awaitMore(200, 1, 2, 3)
+		before := d.members[0].published()
+		d.awaitMore(200, 1, 2, 3)
+		if after := d.members[0].published(); after != before {
+			t.Errorf("%d messages of a node whose disk hangs were ordered", after-before)
+		}
+		release()
+		d.awaitMore(1, 0)
+		end()
+		d.awaitApplied()
+		d.agree(0, d.all()...)
+	})
 }
 
 // holdSyncs makes syncs of the members' logs hang until release is called. They then fail with outcome, or succeed if it is nil.

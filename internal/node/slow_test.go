@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/node/txpool"
@@ -28,41 +29,43 @@ func (g *gate) Applied(results []replica.Result) {
 // TestSlowApplierPushesBack: a node that applies too slowly first slows down its clients. It still receives what the others order,
 // and makes the events that they need.
 func TestSlowApplierPushesBack(t *testing.T) {
-	c := newCluster(t, 4, func(i int, cfg *node.Config) {
-		if i == 0 {
-			cfg.PoolBytes = 1 << 20
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, func(i int, cfg *node.Config) {
+			if i == 0 {
+				cfg.PoolBytes = 1 << 20
+			}
+		})
+		slow := c.members[0]
+		g := &gate{record: slow.seen, opened: make(chan struct{})}
+		slow.consumer = g
+		open := sync.OnceFunc(func() { close(g.opened) })
+		t.Cleanup(open)
+		c.start(0, 1, 2, 3)
+		large := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: make([]byte, 64<<10)}}
+		count := 0
+		for ; slow.node.Status().BacklogBytes < 8<<20; count++ {
+			if err := c.members[1].node.Pool().Submit(t.Context(), fair.Key{}, large, replica.Token{}); err != nil {
+				t.Fatal(err)
+			}
+			c.members[1].seen.await(t, count)
 		}
-	})
-	slow := c.members[0]
-	g := &gate{record: slow.seen, opened: make(chan struct{})}
-	slow.consumer = g
-	open := sync.OnceFunc(func() { close(g.opened) })
-	t.Cleanup(open)
-	c.start(0, 1, 2, 3)
-	large := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: make([]byte, 64<<10)}}
-	count := 0
-	for ; slow.node.Status().BacklogBytes < 8<<20; count++ {
-		if err := c.members[1].node.Pool().Submit(t.Context(), fair.Key{}, large, replica.Token{}); err != nil {
-			t.Fatal(err)
+		own := 0
+		var err error
+		for err = slow.node.Pool().TrySubmit(fair.Key{}, large, replica.Token{}); err == nil; own++ {
+			err = slow.node.Pool().TrySubmit(fair.Key{}, large, replica.Token{PacketID: uint16(own + 1)})
 		}
-		c.members[1].seen.await(t, count)
-	}
-	own := 0
-	var err error
-	for err = slow.node.Pool().TrySubmit(fair.Key{}, large, replica.Token{}); err == nil; own++ {
-		err = slow.node.Pool().TrySubmit(fair.Key{}, large, replica.Token{PacketID: uint16(own + 1)})
-	}
-	if !errors.Is(err, txpool.ErrFull) {
-		t.Errorf("after %d transactions: %v", own, err)
-	}
-	before := slow.node.Status()
-	c.submit(1, 0, 49)
-	c.members[1].seen.await(t, count+50)
-	eventually(t, "it makes events all the same", func() bool {
-		now := slow.node.Status()
-		return now.Own > before.Own && now.Round > before.Round && now.PoolCount == own
+		if !errors.Is(err, txpool.ErrFull) {
+			t.Errorf("after %d transactions: %v", own, err)
+		}
+		before := slow.node.Status()
+		c.submit(1, 0, 49)
+		c.members[1].seen.await(t, count+50)
+		eventually(t, "it makes events all the same", func() bool {
+			now := slow.node.Status()
+			return now.Own > before.Own && now.Round > before.Round && now.PoolCount == own
+		})
+		open()
+		c.awaitAgreement(count+50+own, 0, 1, 2, 3)
+		c.expectTokens(0, own)
 	})
-	open()
-	c.awaitAgreement(count+50+own, 0, 1, 2, 3)
-	c.expectTokens(0, own)
 }

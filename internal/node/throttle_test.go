@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -26,14 +27,10 @@ func TestAnswersThatComeAgainAreReadOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPuppet(t)
 		own := p.event(event.Event{Seq: 1, BirthRound: 1})
-		m := &event.Message{Events: []*event.Event{own}}
-		for range answerEvents - 1 {
-			m.Events = append(m.Events, own)
-		}
-		p.deliver(&event.Message{Events: m.Events[:1]})
+		p.deliver(&event.Message{Events: []*event.Event{own}})
 		p.grownOld()
 		for range answers {
-			p.deliver(m)
+			p.deliver(&event.Message{Events: slices.Repeat([]*event.Event{own}, answerEvents)})
 		}
 		if s := p.status(); s.Slowed > 0 {
 			t.Errorf("slowed by %v", s.Slowed)
@@ -60,7 +57,7 @@ func TestOldEventsAreReadSlowly(t *testing.T) {
 	})
 }
 
-// deliver delivers a message of the puppet to member 0.
+// deliver delivers a message of the puppet to member 0, which keeps it: a message must not be delivered twice.
 func (p *puppet) deliver(m *event.Message) {
 	p.t.Helper()
 	if err := p.members[0].node.Message(3, m); err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -84,7 +85,7 @@ func TestIdleHoursCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, func(_ int, cfg *node.Config) { cfg.RiseAfter = time.Minute })
 		c.start(0, 1, 2, 3)
-		for c.members[0].node.Level() < 2 {
+		for c.members[0].node.Level() < level.Highest {
 			time.Sleep(time.Second)
 		}
 		c.leave(3 * 3600)
