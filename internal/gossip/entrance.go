@@ -124,8 +124,9 @@ func (t *Transport) admit(ctx context.Context, info *quic.ClientInfo) (context.C
 	counted := t.entrance.enter(now)
 	if counted == nil && info.AddrVerified {
 		if member := t.whoseAddress(addrPort(info.RemoteAddr)); member >= 0 {
-			counted = t.entrance.enterReserve(now, member)
-			t.reserved.Add(1)
+			if counted = t.entrance.enterReserve(now, member); counted != nil {
+				t.reserved.Add(1)
+			}
 		}
 	}
 	if counted == nil {

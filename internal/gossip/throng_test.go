@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync"
 	"testing"
 	"time"
@@ -152,5 +153,19 @@ func TestReservedRoomIsBounded(t *testing.T) {
 	}
 	if e.enterReserve(now.Add(time.Second/reservedPerSecond), 0) == nil {
 		t.Error("it may never come again")
+	}
+}
+
+// TestARefusedConnectionIsNotCountedAsReserved: once a member's reserve is used up, its connections count only as turned away.
+func TestARefusedConnectionIsNotCountedAsReserved(t *testing.T) {
+	from := netip.MustParseAddrPort("127.0.0.1:1")
+	var transport Transport
+	transport.entrance.init() // without resize, there is no general capacity
+	transport.view.Store(&View{roster: Roster{Members: 1}, peers: []*peer{{seen: from}}})
+	for range reservedOpen + 2 {
+		_, _ = transport.admit(context.Background(), &quic.ClientInfo{RemoteAddr: net.UDPAddrFromAddrPort(from), AddrVerified: true})
+	}
+	if reserved, refused := transport.reserved.Load(), transport.turnedAway.Load(); reserved != reservedOpen || refused != 2 {
+		t.Errorf("%d connections used the reserve and %d were refused, want %d and 2", reserved, refused, reservedOpen)
 	}
 }
