@@ -64,18 +64,16 @@ var binaries = sync.OnceValues(func() (string, error) {
 	return os.MkdirTemp(cache, "bin-")
 })
 
-// touchSources opens the directories of the daemon's sources, so that Go's test cache notices when they change. The cache only knows the files
+// touchSources visits the daemon's sources, so that Go's test cache notices when they change. The cache only knows the files
 // that a test imports or opens, not those of a program that it runs.
 func touchSources() error {
-	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output()
+	out, err := exec.Command("go", "list", "-f", `{{.Dir}}{{range .GoFiles}}{{"\n"}}{{.}}{{end}}`, "github.com/foxmq/foxmq").Output()
 	if err != nil {
 		return fmt.Errorf("go list: %w", err)
 	}
-	for _, dir := range []string{"cmd", "internal", "go.sum"} {
-		err := filepath.WalkDir(filepath.Join(strings.TrimSpace(string(root)), dir), func(_ string, _ fs.DirEntry, err error) error {
-			return err
-		})
-		if err != nil {
+	lines := strings.Split(strings.TrimSpace(string(out)), "\n") // the module's directory, then the root package's files
+	for _, name := range append(lines[1:], "cmd", "internal", "go.mod", "go.sum") {
+		if err := filepath.WalkDir(filepath.Join(lines[0], name), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
 			return err
 		}
 	}

@@ -58,8 +58,9 @@ func (h *History) checkRetained(r *Report, firsts []first) {
 	}
 	for i, kept := range h.Retained {
 		for _, topic := range topics(kept, h.Retained[0]) {
-			if a, b := h.Retained[0][topic], kept[topic]; a != b {
-				r.fault(Retained, "on %s node 0 has %s, node %d has %s", topic, a, i, b)
+			want, expected := h.Retained[0][topic]
+			if got, present := kept[topic]; got != want || present != expected {
+				r.fault(Retained, "on %s node 0 has %s (present: %v), node %d has %s (present: %v)", topic, want, expected, i, got, present)
 			}
 		}
 	}

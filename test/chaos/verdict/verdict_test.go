@@ -159,6 +159,9 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 		{"a node without a retained message", func(h *History) {
 			h.Retained[1] = map[string]Message{"kept/p0": {0, 8}}
 		}, Retained, 1},
+		{"one node alone retains message p0#0", func(h *History) {
+			h.Retained[1] = map[string]Message{"kept/p0": {0, 8}, "kept/p1": {1, 8}, "kept/p2": {0, 0}}
+		}, Retained, 1},
 		{"all nodes with an old retained message", func(h *History) { h.Retained[0]["kept/p1"] = Message{1, 4} }, Retained, 1},
 		{"a retained message that was none", func(h *History) { h.Retained[0]["kept/p2"] = Message{1, 5} }, Retained, 1},
 	} {
