@@ -12,6 +12,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -72,18 +73,13 @@ func (c *Cluster) run(i int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- server.Run(ctx) }()
-	stopped := false
-	c.nodes[i].server, c.nodes[i].client, c.nodes[i].stop = server, client, func() {
-		if stopped {
-			return
-		}
-		stopped = true
+	c.nodes[i].server, c.nodes[i].client, c.nodes[i].stop = server, client, sync.OnceFunc(func() {
 		_ = client.Close() // the test may have closed it
 		cancel()
 		if err := <-ended; err != nil {
 			c.t.Errorf("node %d: %v", i, err)
 		}
-	}
+	})
 	c.t.Cleanup(c.nodes[i].stop)
 }
 
@@ -94,6 +90,9 @@ func (c *Cluster) await(i int) {
 	if err := c.nodes[i].server.Ready(ctx); err != nil {
 		c.t.Fatalf("node %d: %v", i, err)
 	}
+	if addr := c.nodes[i].server.Addr("mqtt"); addr != nil {
+		c.nodes[i].options.MQTTAddr = addr.String() // for Addr, and for the next start
+	}
 }
 
 // Server returns the server of node i.
@@ -102,23 +101,17 @@ func (c *Cluster) Server(i int) *foxmq.Server { return c.nodes[i].server }
 // Client returns an in-process client of node i. It works until that node is stopped.
 func (c *Cluster) Client(i int) *foxmq.Client { return c.nodes[i].client }
 
-// Addr returns the host:port on which node i listens for MQTT clients. It stays the same when the node is restarted.
-func (c *Cluster) Addr(i int) string { return c.nodes[i].server.Addr("mqtt").String() }
+// Addr returns the host:port on which node i listens for MQTT clients. It stays the same when the node is stopped or restarted.
+func (c *Cluster) Addr(i int) string { return c.nodes[i].options.MQTTAddr }
 
-// Stop stops node i.
-func (c *Cluster) Stop(i int) {
-	c.t.Helper()
-	c.nodes[i].options.MQTTAddr = c.Addr(i)
-	c.nodes[i].stop()
-}
+// Stop stops node i, if it runs.
+func (c *Cluster) Stop(i int) { c.nodes[i].stop() }
 
 // Restart stops a node if it runs, starts it with its old data, and waits until it is ready. The node then has a new Server and a new
 // Client.
 func (c *Cluster) Restart(i int) {
 	c.t.Helper()
-	if c.nodes[i].server.Addr("mqtt") != nil {
-		c.Stop(i)
-	}
+	c.Stop(i)
 	c.run(i)
 	c.await(i)
 }

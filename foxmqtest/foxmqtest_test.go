@@ -64,3 +64,14 @@ func TestANewClusterHasAllFeatures(t *testing.T) {
 		}
 	}
 }
+
+// TestAStoppedNode keeps its address, and may be stopped again.
+func TestAStoppedNode(t *testing.T) {
+	c := foxmqtest.Start(t, 1)
+	addr := c.Server(0).Addr("mqtt").String()
+	c.Stop(0)
+	c.Stop(0)
+	if c.Addr(0) != addr {
+		t.Errorf("the address is %s, want %s", c.Addr(0), addr)
+	}
+}
