@@ -62,6 +62,19 @@ func TestARuleThatIsNotUnderstoodIsNoFailureOfTheSource(t *testing.T) {
 	}
 }
 
+func TestAnUnreadableUserIsNoFailureOfTheSource(t *testing.T) {
+	for field, value := range map[string]string{"password_hash": "2bb80d53", "is_superuser": "maybe", "allow": "maybe"} {
+		s := mustLoad(t, "[[source]]\ntype = 'cluster'\n")
+		s.all()[0].source = &stored{database: &shelf{alice: fields{field: value}}, log: zap.NewNop()}
+		l := alice("secret")
+		l.Certified = field != "password_hash" // a certificate leads past the password to the other fields
+		g, err := s.Authenticate(t.Context(), l, nobody)
+		if status := s.Status()[0]; g != nil || err == nil || status.Failing || status.Unanswered != 0 || status.Refused != 1 {
+			t.Errorf("%s: %+v, %v, %+v", field, g, err, status)
+		}
+	}
+}
+
 func TestADSNIsRefusedWithoutBeingQuoted(t *testing.T) {
 	for _, dsn := range []string{"postgres://u:hunter22@localhost/db", "u:hunter22@tcp(localhost:1)/db", "host=localhost password=hunter22"} {
 		_, err := load(t, "[[source]]\ntype = 'postgresql'\npreset = 'emqx'\nserver = '"+dsn+"'\n")

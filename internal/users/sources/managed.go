@@ -106,9 +106,9 @@ func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 	case errors.Is(err, ErrWrong):
 		m.refused.Add(1)
 		m.logRefusal(l, err)
-	case errors.As(err, new(badRule)):
+	case errors.As(err, new(badEntry)):
 		m.refused.Add(1)
-		m.log.Warn("rule of a user source is not understood; login refused", zap.String("source", m.name), zap.Error(err))
+		m.log.Warn("entry of a user source is not understood; login refused", zap.String("source", m.name), zap.Error(err))
 	case errors.Is(err, users.ErrBusy), errors.Is(ctx.Err(), context.Canceled): // this node is busy or the client has gone; the source is not at fault
 		return answer{}, err
 	default:
@@ -167,7 +167,7 @@ func (m *managed) complete(g *Grant) (*Grant, error) {
 		whole.Rules, whole.Closed = []users.Rule{users.AddressAll}, false
 	}
 	if _, err := users.NewRules(whole.Rules, !whole.Closed); err != nil {
-		return nil, badRule{err}
+		return nil, badEntry{err}
 	}
 	return &whole, nil
 }

@@ -105,7 +105,7 @@ func (p *profile) addTo(g *Grant, l *Login) error {
 	text, _ := textOf(p.Superuser)
 	g.Superuser = text == "true" || isPositive(text) // any other value means false, as in EMQX
 	if err := g.readRights(p.ACL, who); err != nil {
-		return badRule{err}
+		return badEntry{err}
 	}
 	return nil
 }

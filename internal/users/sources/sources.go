@@ -52,10 +52,10 @@ func because(verdict error, format string, args ...any) error {
 func (e *explained) Error() string { return e.verdict.Error() + ": " + e.reason }
 func (e *explained) Unwrap() error { return e.verdict }
 
-// badRule is the error for an invalid rule of one user. It does not count as a failure of the source, and other users may log in.
-type badRule struct{ error }
+// badEntry is the error for an invalid rule or field of one user. It does not count as a failure of the source, and other users may log in.
+type badEntry struct{ error }
 
-func (e badRule) Unwrap() error { return e.error }
+func (e badEntry) Unwrap() error { return e.error }
 
 // Login is what a client has sent to log in. It is read-only.
 type Login struct {

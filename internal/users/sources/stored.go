@@ -87,7 +87,7 @@ func (s *stored) check(ctx context.Context, l *Login, u fields) (err error) {
 	var h *passwords.Hash
 	if u["password_hash"] != "" {
 		if h, err = s.algorithm.Hash(u["password_hash"], u["salt"]); err != nil {
-			return fmt.Errorf("password hash of %q: %w; see password-hash-algorithm", l.User, err)
+			return badEntry{fmt.Errorf("password hash of %q: %w; see password-hash-algorithm", l.User, err)}
 		}
 		if weakness := h.Weakness(); weakness != "" {
 			s.warn.Do(func() {
@@ -108,7 +108,7 @@ func (f fields) boolean(name string) (bool, error) {
 	}
 	yes, err := strconv.ParseBool(f[name])
 	if err != nil {
-		return false, fmt.Errorf("%s is neither 0 nor 1", name)
+		return false, badEntry{fmt.Errorf("%s is neither 0 nor 1", name)}
 	}
 	return yes, nil
 }
@@ -124,7 +124,7 @@ func (g *Grant) addStored(rights []fields, who *subject) error {
 	}
 	for _, r := range rights {
 		if err := add(r, who); err != nil {
-			return badRule{fmt.Errorf("right to %q: %w", r["topic"], err)}
+			return badEntry{fmt.Errorf("right to %q: %w", r["topic"], err)}
 		}
 	}
 	return nil
