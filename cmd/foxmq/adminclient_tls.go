@@ -14,7 +14,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -31,13 +31,9 @@ func newHTTPClient(config *tls.Config) *http.Client {
 
 // newTrustingClient returns a client that trusts the certificates in a file, and no others.
 func newTrustingClient(file string) (*http.Client, error) {
-	data, err := files.ReadPEM(file)
+	roots, err := tlsutil.ReadAuthorities(file)
 	if err != nil {
 		return nil, fmt.Errorf("--admin-ca-file: %w", err)
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(data) {
-		return nil, fmt.Errorf("--admin-ca-file: %s has no certificate", file)
 	}
 	return newHTTPClient(&tls.Config{RootCAs: roots}), nil
 }

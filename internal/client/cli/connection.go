@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -22,6 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client/endpoint"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
@@ -217,17 +217,11 @@ const neverExpires = 1<<32 - 1
 
 // tls returns the TLS configuration: the certificates to trust, and the client's own certificate.
 func (c *Connection) tls() (*tls.Config, error) {
-	config := &tls.Config{InsecureSkipVerify: c.settings.Insecure}
-	if file := c.login.CAFile; file != "" {
-		data, err := files.ReadPEM(file)
-		if err != nil {
-			return nil, fmt.Errorf("--cafile: %w", err)
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(data) {
-			return nil, fmt.Errorf("--cafile: %s has no certificate", file)
-		}
+	roots, err := tlsutil.ReadAuthorities(c.login.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("--cafile: %w", err)
 	}
+	config := &tls.Config{RootCAs: roots, InsecureSkipVerify: c.settings.Insecure}
 	if c.settings.CertFile == "" {
 		return config, nil
 	}
