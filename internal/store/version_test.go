@@ -11,7 +11,7 @@ import (
 // feed, so it has that exactly while that release may open the directory.
 func TestVersionKeepsOldProgramsOut(t *testing.T) {
 	dir := t.TempDir()
-	s, err := Open(Config{Dir: dir, Level: 2})
+	s, err := Open(Config{Dir: dir, Level: 6})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,10 +22,10 @@ func TestVersionKeepsOldProgramsOut(t *testing.T) {
 		says string
 	}{
 		{"new", func() error { return nil }, "foxmq data 1\n"},
-		{"a word given", func() error { return s.SetLevel(2) }, "foxmq data 2, level 2\n"},
-		{"moved, too", func() error { return s.SetMoved(true) }, "foxmq data 2, level 2, moved\n"},
-		{"in a later epoch", func() error { return s.SetEpoch(true) }, "foxmq data 2, level 2, moved, epoch\n"},
-		{"in the first one", func() error { return s.SetEpoch(false) }, "foxmq data 2, level 2, moved\n"},
+		{"a word given", func() error { return s.SetLevel(6) }, "foxmq data 2, level 6\n"},
+		{"moved, too", func() error { return s.SetMoved(true) }, "foxmq data 2, level 6, moved\n"},
+		{"in a later epoch", func() error { return s.SetEpoch(true) }, "foxmq data 2, level 6, moved, epoch\n"},
+		{"in the first one", func() error { return s.SetEpoch(false) }, "foxmq data 2, level 6, moved\n"},
 		{"the word lapsed", func() error { return s.SetLevel(1) }, "foxmq data 2, moved\n"},
 		{"moved back", func() error { return s.SetMoved(false) }, "foxmq data 1\n"},
 	} {
@@ -45,7 +45,7 @@ func TestVersionKeepsOldProgramsOut(t *testing.T) {
 
 func TestDirectoriesOfLaterProgramsAreRefused(t *testing.T) {
 	for _, c := range []struct{ version, names string }{
-		{"foxmq data 2, level 3\n", "level 3"},
+		{"foxmq data 2, level 7\n", "level 7"},
 		{"foxmq data 3\n", "format 3"},
 		{"foxmq data 2, level x\n", "format 2, level x"},
 		{"something else\n", "not of foxmq"},
@@ -55,7 +55,7 @@ func TestDirectoriesOfLaterProgramsAreRefused(t *testing.T) {
 		if err := os.WriteFile(path, []byte(c.version), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s, err := Open(Config{Dir: dir, Level: 2})
+		s, err := Open(Config{Dir: dir, Level: 6})
 		if err == nil {
 			_ = s.Close()
 		}

@@ -10,10 +10,10 @@ import (
 
 const second = int64(time.Second)
 
-// words returns words of those members for level 2, given ten seconds ago.
+// words returns words of those members for level 6, given ten seconds ago.
 func words(now int64, members ...int) (all []event.LevelPromise) {
 	for _, m := range members {
-		all = append(all, event.LevelPromise{Creator: m, Level: 2, Time: now - 10*second})
+		all = append(all, event.LevelPromise{Creator: m, Level: Queues, Time: now - 10*second})
 	}
 	return all
 }
@@ -43,7 +43,7 @@ func TestCarried(t *testing.T) {
 		{"one of four twice", 4, words(now, 0, 1, 2, 2), false},
 		{"out of order", 4, words(now, 0, 2, 1, 3), false},
 		{"somebody else's", 4, words(now, 0, 1, 2, 4), false},
-		{"another level's", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Level = 3 }), false},
+		{"another level's", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Level = Shares }), false},
 		{"lapsed", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now - Lifetime - 1 }), false},
 		{"at its end", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now - Lifetime }), true},
 		{"of the future", 4, changed(words(now, 0, 1, 2, 3), func(w *event.LevelPromise) { w.Time = now + 1 }), false},
@@ -57,67 +57,67 @@ func TestCarried(t *testing.T) {
 		{"two of four left out", 4, without(words(now, 0, 1), 2, 3), false},
 		{"one of three left out", 3, without(words(now, 0, 1), 2), false},
 	} {
-		if got := PromisesSuffice(c.members, 2, now, c.words, genuine); got != c.carried {
+		if got := PromisesSuffice(c.members, Queues, now, c.words, genuine); got != c.carried {
 			t.Errorf("%s: %v", c.what, got)
 		}
 	}
 	forged := func(w *event.LevelPromise) bool { return w.Creator != 2 }
-	if PromisesSuffice(4, 2, now, words(now, 0, 1, 2, 3), forged) {
+	if PromisesSuffice(4, Queues, now, words(now, 0, 1, 2, 3), forged) {
 		t.Error("a forged word counts")
 	}
 }
 
 func TestRosterIsReadyWhenAllHaveSpokenForLong(t *testing.T) {
-	r := NewTracker(0, 4, 2, 5*time.Minute)
-	ready := func(now int64) bool { next, at := r.Next(now); return next == 2 && now >= at }
+	r := NewTracker(0, 4, Queues, 5*time.Minute)
+	ready := func(now int64) bool { next, at := r.Next(now); return next == Queues && now >= at }
 	now := second
 	hear := func(speaks uint64, members ...int) {
 		for _, m := range members {
 			r.Record(m, Report{Supports: speaks, Next: speaks}, now)
 		}
 	}
-	hear(2, 1, 2)
-	hear(1, 3)
-	if got := r.Silent(2, now); !slices.Equal(got, []int{3}) {
+	hear(Queues, 1, 2)
+	hear(First, 3)
+	if got := r.Silent(Queues, now); !slices.Equal(got, []int{3}) {
 		t.Errorf("waits for %v", got)
 	}
 	now += 10 * second
-	hear(2, 1, 2, 3)
+	hear(Queues, 1, 2, 3)
 	begun := now
 	for ; now < begun+300*second; now += 30 * second {
-		hear(2, 1, 2, 3)
-		if ready(now) || r.Promise(2, now) {
+		hear(Queues, 1, 2, 3)
+		if ready(now) || r.Promise(Queues, now) {
 			t.Fatalf("ready after %d s", (now-begun)/second)
 		}
 	}
-	if hear(2, 1, 2, 3); !ready(now) || r.Promise(3, now) || !r.Promise(2, now) {
-		t.Error("not ready for level 2 alone after five minutes")
+	if hear(Queues, 1, 2, 3); !ready(now) || r.Promise(Shares, now) || !r.Promise(Queues, now) {
+		t.Error("not ready for level 6 alone after five minutes")
 	}
 	now += 2 * 60 * second // nobody is heard of
-	if ready(now) || len(r.Silent(2, now)) != 3 {
+	if ready(now) || len(r.Silent(Queues, now)) != 3 {
 		t.Error("ready without the others")
 	}
-	if hear(2, 1, 2, 3); ready(now) {
+	if hear(Queues, 1, 2, 3); ready(now) {
 		t.Error("ready at once when they are back")
 	}
 }
 
 func TestRosterLeavesOutWhomASupermajorityLeavesOut(t *testing.T) {
-	r := NewTracker(0, 4, 2, 0)
+	r := NewTracker(0, 4, Queues, 0)
 	now := second
 	r.LeaveOut([]int{3}, now)
-	r.Record(1, Report{Supports: 2, Without: []int{3}}, now)
-	r.Record(2, Report{Supports: 2}, now)
+	r.Record(1, Report{Supports: Queues, Without: []int{3}}, now)
+	r.Record(2, Report{Supports: Queues}, now)
 	if next, _ := r.Next(now); next != First {
 		t.Errorf("level %d with two of four operators", next)
 	}
-	r.Record(2, Report{Supports: 2, Without: []int{3}}, now)
-	if next, _ := r.Next(now); next != 2 || !slices.Equal(r.LeftOut(now), []int{3}) || len(r.Silent(2, now)) > 0 {
+	r.Record(2, Report{Supports: Queues, Without: []int{3}}, now)
+	if next, _ := r.Next(now); next != Queues || !slices.Equal(r.LeftOut(now), []int{3}) || len(r.Silent(Queues, now)) > 0 {
 		t.Errorf("level %d with three of four operators, without %v", next, r.LeftOut(now))
 	}
 	now += Agreement
-	r.Record(1, Report{Supports: 2, Without: []int{3}}, now)
-	r.Record(2, Report{Supports: 2, Without: []int{3}}, now)
+	r.Record(1, Report{Supports: Queues, Without: []int{3}}, now)
+	r.Record(2, Report{Supports: Queues, Without: []int{3}}, now)
 	if next, _ := r.Next(now); next != First || r.Self(now).Without != nil {
 		t.Errorf("level %d though an agreement has lapsed", next)
 	}
@@ -125,33 +125,33 @@ func TestRosterLeavesOutWhomASupermajorityLeavesOut(t *testing.T) {
 
 // TestRosterWaitsForTheLongestDelay: nobody promises anything as long as another member would not rise.
 func TestRosterWaitsForTheLongestDelay(t *testing.T) {
-	r := NewTracker(0, 2, 2, time.Minute)
+	r := NewTracker(0, 2, Queues, time.Minute)
 	now := second
 	for _, said := range []struct {
 		of Report
 		in int64 // seconds until all are ready
 	}{
-		{Report{Supports: 2, Next: 1}, 60}, // it has not heard yet that all speak level 2
-		{Report{Supports: 2, Next: 2, In: time.Hour}, 3600},
-		{Report{Supports: 2, Next: 2, In: time.Second}, 60},
+		{Report{Supports: Queues, Next: First}, 60}, // it has not heard yet that all speak level 6
+		{Report{Supports: Queues, Next: Queues, In: time.Hour}, 3600},
+		{Report{Supports: Queues, Next: Queues, In: time.Second}, 60},
 	} {
 		r.Record(1, said.of, now)
-		if next, at := r.Next(now); next != 2 || at != now+said.in*second {
+		if next, at := r.Next(now); next != Queues || at != now+said.in*second {
 			t.Errorf("after %+v: level %d in %v", said.of, next, time.Duration(at-now))
 		}
 	}
-	if s := r.Self(now + 20*second); s.Next != 2 || s.In != 40*time.Second {
+	if s := r.Self(now + 20*second); s.Next != Queues || s.In != 40*time.Second {
 		t.Errorf("says %+v of itself", s)
 	}
 }
 
 // TestRosterGivesWordsForAMinute: a member that gives no word of its own must not keep the others' ways back closed.
 func TestRosterGivesWordsForAMinute(t *testing.T) {
-	r := NewTracker(0, 2, 2, 5*time.Minute)
+	r := NewTracker(0, 2, Queues, 5*time.Minute)
 	given := 0
 	for now := second; now <= 3600*second; now += second {
-		r.Record(1, Report{Supports: 2, Next: 2}, now)
-		if r.Promise(2, now) {
+		r.Record(1, Report{Supports: Queues, Next: Queues}, now)
+		if r.Promise(Queues, now) {
 			given++
 		}
 	}

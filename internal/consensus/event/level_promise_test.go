@@ -14,7 +14,7 @@ func TestLevelPromiseSignature(t *testing.T) {
 		t.Fatal(err)
 	}
 	domain := Domain{1}
-	w := LevelPromise{Creator: 2, Level: 3, Time: 1_700_000_000e9, Without: []int{0, 5}}
+	w := LevelPromise{Creator: 2, Level: 7, Time: 1_700_000_000e9, Without: []int{0, 5}}
 	if err := w.Sign(key, domain); err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestLevelPromiseSignature(t *testing.T) {
 }
 
 func TestTruncatedPromisesAreMalformed(t *testing.T) {
-	w := LevelPromise{Creator: 200, Level: 2, Time: 1, Without: []int{3, 4}}
+	w := LevelPromise{Creator: 200, Level: 6, Time: 1, Without: []int{3, 4}}
 	whole := w.Append(nil)
 	for i := range whole {
 		if _, _, err := DecodeLevelPromise(whole[:i]); err == nil {
