@@ -125,7 +125,9 @@ func (c *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]by
 			return nil, err
 		}
 		c.mu.Lock()
-		if c.rules.Record(s, c.cfg.Now()); c.rules.Link(&c.report) != nil {
+		// Without this check, two members that wait for a third one's acknowledgement would wake each other without a pause.
+		nothingNew := c.rules.Link(&c.report) != nil && c.acknowledged[peer] == c.report.Next
+		if c.rules.Record(s, c.cfg.Now()); !nothingNew && c.rules.Link(&c.report) != nil {
 			c.Wake()
 		}
 		c.mu.Unlock()

@@ -44,9 +44,9 @@ func (*lonely) Wake() {}
 
 func (l *lonely) Fail(err error) { l.ended = err }
 
-// TestAMemberLeavesWhenItsSealWasHeard: a member that entered the next epoch alone, and never came back, would take the only link
-// with it.
-func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
+// allSealed returns member 0 of four that have all sealed one state, its node, and the last report of member 3.
+func allSealed(t *testing.T) (*Coordinator, *lonely, event.RecoveryReport) {
+	t.Helper()
 	keys, public := make([]*ecdsa.PrivateKey, 4), make([]*ecdsa.PublicKey, 4)
 	for i := range keys {
 		var err error
@@ -60,14 +60,15 @@ func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
 		Node: node, Founders: public, List: membership.Founding(public), Key: keys[0], Notes: epoch.Notes{Forgotten: true}, Durable: true,
 		Now: func() int64 { return time.Now().UnixNano() }, Logger: zap.NewNop(),
 	})
+	var s event.RecoveryReport
 	me := epoch.Self{Forgotten: true, Round: 7, State: [32]byte{1}}
 	for now := int64(1); now < 3e9; now += 1e9 { // all tell how they stand until this one has sealed, and then that they have, too
 		for i := 1; i < len(keys); i++ {
-			s := event.RecoveryReport{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.report.Next}
+			s = event.RecoveryReport{Creator: i, Forgotten: true, Waits: true, Round: me.Round, State: me.State, Next: a.report.Next}
 			if err := s.Sign(keys[i], a.cfg.Domain); err != nil {
 				t.Fatal(err)
 			}
-			a.rules.Record(&s, now)
+			a.rules.Record(new(s), now)
 		}
 		a.report = a.rules.Report(me, now)
 		if err := a.report.Sign(keys[0], a.cfg.Domain); err != nil {
@@ -77,6 +78,30 @@ func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
 	if a.rules.Link(&a.report) == nil {
 		t.Fatalf("there is no link: %+v", a.report)
 	}
+	return a, node, s
+}
+
+// TestARepeatedSealWakesNobody: a peer's seal makes a member report at once only until that peer has acknowledged the member's own.
+// Otherwise two members would keep each other busy while the others are down.
+func TestARepeatedSealWakesNobody(t *testing.T) {
+	for _, acknowledged := range []bool{false, true} {
+		a, _, seal := allSealed(t)
+		if acknowledged {
+			a.acknowledged[3] = a.report.Next
+		}
+		if _, err := a.Answer(t.Context(), 3, a.encode(&seal)); err != nil {
+			t.Fatal(err)
+		}
+		if woken := len(a.news) > 0; woken == acknowledged {
+			t.Errorf("acknowledged: %v, woken: %v", acknowledged, woken)
+		}
+	}
+}
+
+// TestAMemberLeavesWhenItsSealWasHeard: a member that entered the next epoch alone, and never came back, would take the only link
+// with it.
+func TestAMemberLeavesWhenItsSealWasHeard(t *testing.T) {
+	a, node, _ := allSealed(t)
 	a.acknowledged[1] = a.report.Next
 	if a.endEpochIfSealed(); node.ended != nil {
 		t.Error("it has left though only one member has heard it, which may be a liar")
