@@ -249,6 +249,7 @@ func (n *network) Send(to int, m *event.Message) bool {
 
 // Request implements node.Transport.
 func (n *network) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
+	time.Sleep(n.cluster.latency)
 	n.mu.Lock()
 	l := n.links[peer]
 	n.mu.Unlock()

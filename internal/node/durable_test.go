@@ -43,7 +43,7 @@ func newDurable(t testing.TB, n int) *durable {
 		dir: t.TempDir(), stores: make([]*store.Store, n), outages: make([]int, n), syncing: make([]context.CancelFunc, n), flight: 100,
 	}
 	d.cluster = newCluster(t, n, func(_ int, cfg *node.Config) { d.configs = append(d.configs, *cfg) })
-	d.latency = 5 * time.Millisecond
+	d.latency = 15 * time.Millisecond
 	t.Cleanup(func() {
 		for i := range d.stores {
 			d.halt(i)

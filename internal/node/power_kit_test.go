@@ -20,6 +20,7 @@ import (
 // onFaultyDisks keeps the logs on disks that lose what was not synced when the power goes.
 func (d *durable) onFaultyDisks(durability store.Durability, seed uint64) {
 	d.durability = durability
+	d.latency = 5 * time.Millisecond // ordering must be quicker than the background sync, or all that is applied would be synced
 	for i := range d.members {
 		d.logs = append(d.logs, faultfs.New(seed<<8+uint64(i)))
 	}

@@ -241,6 +241,7 @@ func TestReadyMeansUpToDate(t *testing.T) {
 		d.load(100, 1000, 0, 1, 3)
 		ordered := d.members[0].node.Status().Index
 		d.halt(3)
+		d.members[2].consumer = &busy{each: 50 * time.Microsecond} // or it would apply everything in no time
 		d.boot(2)
 		eventually(t, "it is ready", func() bool { is, _ := d.members[2].node.Ready(); return is })
 		if index := d.members[2].node.Status().Index; index < ordered {
