@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
@@ -45,7 +46,7 @@ func TestUsersOfTheWholeCluster(t *testing.T) {
 
 	kit.Await(t, "the cluster to be at the level that has users", func() bool {
 		s, err := c.Status(0)
-		return err == nil && s.Node.Level.Level >= 4
+		return err == nil && s.Node.Level.Level >= level.Queues
 	})
 	if out := user(0, "add", "mallory", "secret"); !strings.Contains(out, "foxmq user permit --cluster mallory") {
 		t.Errorf("who may do nothing is added with\n%s", out)
