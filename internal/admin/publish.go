@@ -134,7 +134,7 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	case err != nil:
 	case !topic.ValidName(m.Topic):
 		err = errors.New("topic: want 1 to 65,535 bytes without +, # and U+0000")
-	case strings.HasPrefix(m.Topic, "$foxmq/"):
+	case strings.HasPrefix(m.Topic, "$foxmq/") && !topic.IsForm(m.Topic):
 		err = errors.New("topic: those below $foxmq/ are for programs that hold a node")
 	case m.QoS > 2:
 		err = errors.New("qos: want 0, 1 or 2")

@@ -148,6 +148,8 @@ func (b *Broker) Check(m *replica.Message) error {
 	switch size := messageSize(m); {
 	case !topic.ValidName(m.Topic) || !b.topicWithinLimits(m.Topic):
 		return errors.New("the topic is empty, too long, not UTF-8, or has a wildcard")
+	case topic.IsNotice(m.Topic) || topic.IsForm(m.Topic):
+		return errors.New("the topic is reserved")
 	case m.QoS > 2 || !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload):
 		return errors.New("the QoS or the properties are not valid")
 	case size > b.limits.Load().MaxPacketSize:

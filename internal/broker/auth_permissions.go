@@ -33,6 +33,9 @@ func (c *client) decide(q users.Question) users.Verdict {
 
 // mayPublish reports whether the client may publish a message. The argument empty says that the message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
+	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
+		return false
+	}
 	plain := isReserved(name) && !c.broker.hasQueues()
 	return c.decide(users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
@@ -154,6 +157,12 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 // mayReceiveOriginal checks dead letters: messages that a bridge failed to pass on, and published on a special topic. A client gets a dead
 // letter only if it may read the message's original topic. No client gets a dead letter that is being sent back to its bridge.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
+	if !strings.HasPrefix(name, topic.ProgramPrefix) {
+		return true
+	}
+	if topic.IsNotice(name) { // a real notice does not come through here
+		return !c.broker.hasShares()
+	}
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)
 	}

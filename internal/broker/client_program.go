@@ -30,9 +30,16 @@ const programIDs = topic.ProgramPrefix
 // which is called on the apply goroutine once for each PUBLISH, in the order of the publishes, and must not block. For an ordered
 // message, code is that of its PUBACK, and index and time are the same on all nodes. For a refused message, which will never be
 // ordered, code is 0x80 or above, and index and time are zero. A repeated PUBLISH at QoS 2 gets Success, also with zero index and
-// time. If the node stops first, Ordered is not called.
+// time. If the node stops first, Ordered is not called. A message that repeats an earlier one's ID (foxmq-once) gets Success and
+// the position of the earlier one. For a refused message with instructions, the optional method
+//
+//	Explained(reason string, properties mqtt.UserProperties)
+//
+// is called just before Ordered, with what PUBACK would say.
 type program struct {
 	ordered func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) // nil if the program wants no results
+
+	explained func(reason string, properties mqtt.UserProperties) // may be nil
 
 	mu       sync.Mutex
 	underway []*trackedPublish // publishes whose results were not reported yet, oldest first; guarded by mu
@@ -49,6 +56,11 @@ func programOf(conn net.Conn) *program {
 		Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time)
 	}); ok {
 		p.ordered = asks.Ordered
+	}
+	if asks, ok := conn.(interface {
+		Explained(reason string, properties mqtt.UserProperties)
+	}); ok {
+		p.explained = asks.Explained
 	}
 	return p
 }
@@ -87,6 +99,10 @@ func (p *program) setResult(f *trackedPublish, to publishResult) (now bool) {
 // reportResults reports the results of the oldest publishes to the program. It runs on the apply goroutine.
 func (p *program) reportResults() {
 	for f := p.next(); f != nil; f = p.next() {
+		if f.instructed != nil && f.result.code.Failed() && p.explained != nil {
+			why := f.instructed.verdict.explanation()
+			p.explained(why.reason, why.properties)
+		}
 		p.ordered(f.result.code, f.result.index, f.result.number, f.result.at)
 	}
 }
@@ -117,7 +133,7 @@ func reportOrdered(f *trackedPublish, r *replica.Result) {
 		return
 	}
 	to := publishResult{code: codeOfOutcome(r.Outcome)}
-	if r.Outcome == replica.Applied {
+	if r.Outcome == replica.Applied || r.Outcome == replica.Repeated && r.Answer != nil {
 		at := positionOfPublish(r)
 		to.code, to.index, to.number, to.at = successCode(r), at.index, at.number, orderTime(at.time)
 	}
@@ -131,6 +147,8 @@ func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
 	switch outcome {
 	case replica.Applied, replica.Repeated:
 		return mqtt.Success
+	case replica.Unmet:
+		return mqtt.ImplementationSpecificError
 	case replica.Stale:
 		return mqtt.SessionTakenOver
 	default:
@@ -145,6 +163,10 @@ func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 // calls it.
 func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 	traceRefused(token, code)
+	if in := instructedBy(token); in != nil {
+		u.client.source.Pause()
+		u.client.tellUnordered(in, code)
+	}
 	if _, p := trackedBy(token); p != nil {
 		u.client.source.Pause()
 		u.reportRefusal(token, code)
@@ -153,7 +175,11 @@ func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
 
 // reportRefusal tells the program that a publish will not be ordered. It waits for the apply goroutine, so never call it from there.
 func (u *publisher) reportRefusal(token replica.Token, code mqtt.ReasonCode) {
-	if f, p := trackedBy(token); p != nil && p.setResult(f, publishResult{code: code}) {
+	to := publishResult{code: code}
+	if in := instructedBy(token); in != nil && in.verdict.at.index > 0 { // it repeats a message whose ID is remembered
+		to.index, to.number, to.at = in.verdict.at.index, in.verdict.at.number, orderTime(in.verdict.at.time)
+	}
+	if f, p := trackedBy(token); p != nil && p.setResult(f, to) {
 		_ = u.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() }) // fails only if the node has stopped
 	}
 }

@@ -27,15 +27,21 @@ type handshake struct {
 	client   *client
 	admitted chan struct{} // closed when the client becomes connected
 
-	connectKey  fair.Key         // the streamKey of the client's older connection, if any, so CONNECT follows its commands
-	clean       bool             // CONNECT has Clean Start
-	nameIsToken bool             // copied from Grant.NameIsToken
-	userSecrecy secrecy          // whether the user name must be hidden; constant after handshake.check
-	idSecrecy   secrecy          // whether the client id must be hidden; constant after handshake.check
-	granted     UserLimits       // the limits that a login hook has set
-	will        *replica.Message // nil once orderConnect has put it into the Connect command
-	connack     *mqtt.Connack    // the CONNACK to send on success; nil once the client is admitted
-	reference   string           // the Server Reference for a redirected client
+	connectKey  fair.Key      // the streamKey of the client's older connection, if any, so CONNECT follows its commands
+	clean       bool          // CONNECT has Clean Start
+	nameIsToken bool          // copied from Grant.NameIsToken
+	userSecrecy secrecy       // whether the user name must be hidden; constant after handshake.check
+	idSecrecy   secrecy       // whether the client id must be hidden; constant after handshake.check
+	granted     UserLimits    // the limits that a login hook has set
+	will        *checkedWill  // nil once orderConnect has put it into the Connect command
+	connack     *mqtt.Connack // the CONNACK to send on success; nil once the client is admitted
+	reference   string        // the Server Reference for a redirected client
+}
+
+// checkedWill is a will that has passed all checks.
+type checkedWill struct {
+	message      *replica.Message
+	instructions *replica.Instructions
 }
 
 // run admits the client, or refuses it and returns an error.
@@ -135,12 +141,16 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		return nil
 	}
 	c, m := h.client, willMessage(w)
-	m.Direct = c.broker.isDirect(w.Topic)
+	in, err := h.readWill(m)
+	if err != nil {
+		return err
+	}
+	m.Direct = c.broker.isDirect(m.Topic)
 	switch {
-	case !c.checkTopicName(w.Topic, false):
+	case !c.checkTopicName(m.Topic, false):
 		c.broker.counters.refusedTopics.Add(1)
 		return benignError{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
-	case !c.mayPublish(w.Topic, w.QoS, w.Retain, false):
+	case !c.mayPublish(m.Topic, m.QoS, m.Retain, false):
 		if c.dropsWill(p) {
 			p.Will = nil
 			return nil
@@ -150,7 +160,12 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		c.broker.counters.invalidPayloads.Add(1)
 		return &mqtt.Error{Code: mqtt.PayloadFormatInvalid}
 	}
-	return h.callWillHook(m)
+	own := m.Topic
+	if err := h.callWillHook(m); err != nil {
+		return err
+	}
+	h.will = &checkedWill{m, in.instructions()}
+	return in.checkWill(c, m, own)
 }
 
 // identify assigns a client id where the client left it out [MQTT-3.1.3-6]. MQTT 3.1.1 allows that for clean sessions
@@ -188,7 +203,14 @@ func (c *client) refuse(err error) {
 		if !known || p != connecting {
 			return dst
 		}
-		connack := (&mqtt.Connack{Code: answer.Code, ServerReference: c.handshake.reference}).Append(nil, c.version)
+		refusal := mqtt.Connack{Code: answer.Code, ServerReference: c.handshake.reference}
+		connack := refusal.Append(nil, c.version)
+		if _, explained := errors.AsType[willRefusal](err); explained {
+			refusal.ReasonString = answer.Detail
+			if long := refusal.Append(nil, c.version); c.outbox.fits(len(long)) { // [MQTT-3.2.2-19]
+				connack = long
+			}
+		}
 		if !c.outbox.fits(len(connack)) {
 			return dst
 		}

@@ -22,7 +22,7 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	}
 	cmd.Bound = c.broker.config.BindClientIDs && c.broker.hasShares()
 	if p.Will != nil {
-		cmd.Will, cmd.WillDelay = h.will, p.Will.Delay
+		cmd.Will, cmd.WillInstructions, cmd.WillDelay = h.will.message, h.will.instructions, p.Will.Delay
 		h.will = nil
 	}
 	h.submitConnect(cmd)
@@ -121,6 +121,7 @@ func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing
 			c.publisher.unreleased = &unreleasedIDs{stored.Unreleased}
 		}
 	}
+	c.announceLevel(c.handshake.connack)
 	o.control = c.handshake.connack.Append(o.control, c.version)
 	c.handshake.connack = nil
 	o.wakeWriter()

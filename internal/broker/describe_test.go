@@ -106,7 +106,8 @@ func differing(p *mqtt.Connack) string {
 	if p.ResponseInfo != "" {
 		s = append(s, "response="+p.ResponseInfo)
 	}
-	if said := explanation(p.ReasonString, p.UserProperties); said != "" {
+	usual := func(name, _ string) bool { return name == "foxmq-level" }
+	if said := explanation(p.ReasonString, mqtt.CutUserProperties(p.UserProperties, usual)); said != "" {
 		s = append(s, said)
 	}
 	return strings.Join(s, " ")

@@ -199,7 +199,7 @@ func (d *dispatcher) refused(c *client, r *replica.Result) {
 	case c.version != mqtt.V5:
 		c.close(0)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded, nil)
+		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded, explanation{})
 		d.wakeLater(c)
 	case r.Outcome == replica.Refused: // at QoS 0, only DISCONNECT can report the refusal
 		c.close(mqtt.QuotaExceeded)

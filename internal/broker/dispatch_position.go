@@ -47,6 +47,9 @@ func positionOfDelivery(d *replica.Delivery) position {
 // positionOfPublish returns the position of a Publish that was applied. It ignores wills that became due and were published at the same
 // index of the stream.
 func positionOfPublish(r *replica.Result) position {
+	if r.Answer != nil {
+		return positionOfAnswer(r.Answer)
+	}
 	if i := ownEffect(r); i < len(r.Effects) {
 		return positionOf(r, &r.Effects[i])
 	}

@@ -48,7 +48,7 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
 		d.refused(c, r)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledge(r.Token, successCode(r), c.ackPosition(r))
+		c.outbox.acknowledge(r.Token, successCode(r), explanation{properties: c.ackPosition(r)})
 		d.wakeLater(c)
 	}
 }
@@ -61,8 +61,14 @@ func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects[own:])
 	d.earlySerial, d.tracked = 0, nil
 	f.traceResult(r)
+	if f.instructed == nil {
+		reportOrdered(f, r)
+		f.client.publisher.done(d, r)
+		return
+	}
+	f.instructed.decide(r)
 	reportOrdered(f, r)
-	f.client.publisher.done(d, r)
+	d.answerInstructed(f.client, f.instructed, r)
 }
 
 // releaser receives the results of a client's Release commands (PUBREL).

@@ -14,7 +14,8 @@
 //	connect         CONNECT: checks, takeover of an older connection, admission, redirection
 //	auth            logins, permissions, bans, offences
 //	receive         the reader's loop, and acknowledgements from the client
-//	publish         PUBLISH on its way into the stream
+//	publish         PUBLISH on its way into the stream, its instructions and their answer
+//	notice          messages from the cluster to one connection
 //	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages, work queues, receipts, $SYS
 //	history         subscriptions that read old messages
 //	dispatch        results of the stream on their way into clients' queues

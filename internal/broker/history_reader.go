@@ -283,12 +283,7 @@ func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Star
 
 // disconnect closes the connection with the error as its reason string.
 func (h *historyReader) disconnect(err error) {
-	c, why := h.client, explain(err)
-	last := mqtt.Disconnect{Code: mqtt.ImplementationSpecificError, ReasonString: why.reason, UserProperties: why.properties}
-	if !c.outbox.fits(len(last.Append(nil, mqtt.V5))) { // [MQTT-3.14.2-3]
-		last = mqtt.Disconnect{Code: last.Code}
-	}
-	if c.outbox.disconnect(last) {
+	if c := h.client; c.closeExplained(mqtt.ImplementationSpecificError, explain(err)) {
 		c.recordHistoryGap(err)
 		c.logRefusal("reader of the history disconnected", zap.Error(err))
 	}

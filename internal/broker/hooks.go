@@ -101,7 +101,8 @@ func (c *client) callPublishHook(m *replica.Message) error {
 	if m.QoS = qos; err != nil {
 		return err
 	}
-	if m.Topic != name && (!topic.ValidName(m.Topic) || !c.broker.topicWithinLimits(m.Topic) || topic.IsSystem(m.Topic)) {
+	if m.Topic != name && (!topic.ValidName(m.Topic) || !c.broker.topicWithinLimits(m.Topic) || topic.IsSystem(m.Topic) ||
+		topic.IsNotice(m.Topic) || topic.IsForm(m.Topic)) {
 		return c.invalidHookResult("publish", "topic")
 	}
 	if m.Topic != name {
@@ -109,6 +110,9 @@ func (c *client) callPublishHook(m *replica.Message) error {
 	}
 	if len(m.Properties) > 0 && !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload) {
 		return c.invalidHookResult("publish", "properties")
+	}
+	if len(replica.WithoutInstructions(m.Properties)) != len(m.Properties) { // they would be neither followed nor removed
+		return c.invalidHookResult("publish", "instructions")
 	}
 	if messageSize(m) > c.initialLimits.MaxPacketSize {
 		return c.invalidHookResult("publish", "length")
@@ -125,7 +129,6 @@ func (h *handshake) callWillHook(m *replica.Message) error {
 		}
 		return benignError{&mqtt.Error{Code: code, Detail: "a hook refuses the will"}}
 	}
-	h.will = m
 	return nil
 }
 

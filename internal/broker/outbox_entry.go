@@ -22,6 +22,7 @@ type entryExtras struct {
 	properties []byte   // if not nil, sent instead of the message's properties
 	replay     *replay  // set only in the placeholder for retained messages; see replay
 	trace      *trace.Delivery
+	notice     bool // the message must not be dropped; see tell
 }
 
 // extras returns the entryExtras for subscription identifiers and properties, or nil if there are none.
@@ -59,7 +60,7 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 		e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
 	}
 	o.mu.Unlock()
-	if verdict == session.Dropped && c.gapless.Load() {
+	if verdict == session.Dropped && (c.gapless.Load() || e.Message.isNotice()) {
 		verdict = session.Overflow
 	}
 	switch verdict {
@@ -113,17 +114,19 @@ func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue strin
 		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
 		return loss.ReadDenied, true
 	}
-	if c.maxPacket == 0 {
-		return 0, false
-	}
-	var p mqtt.Publish
-	o.packet(&p, &session.Sending[outgoing]{Entry: *e}, 0)
-	if o.fits(p.Size(c.version)) {
+	if c.maxPacket == 0 || o.fitsEntry(e) {
 		return 0, false
 	}
 	c.broker.counters.oversized.Add(1)
 	e.Message.trace().Mark(trace.Dropped, "it exceeds the client's Maximum Packet Size")
 	return loss.TooLarge, true
+}
+
+// fitsEntry reports whether the client accepts packets of the entry's size.
+func (o *outbox) fitsEntry(e *session.Entry[outgoing]) bool {
+	var p mqtt.Publish
+	o.packet(&p, &session.Sending[outgoing]{Entry: *e}, 0)
+	return o.fits(p.Size(o.client.version))
 }
 
 // fits reports whether the client accepts packets of this size.

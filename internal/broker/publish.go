@@ -78,13 +78,23 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 			return nil
 		}
 	}
+	var bad error
+	if mayInstruct(p.Topic, p.Forward) {
+		bad = u.readInstructions(p, &token)
+	}
 	if u.isDuplicate(p) {
+		if in := instructedBy(token); in != nil {
+			c.findFirst(in)
+		}
 		u.notOrdered(token, mqtt.Success)
 		c.outbox.answer(token, mqtt.Success)
 		return nil
 	}
 	counters, direct := &c.broker.counters, c.broker.isDirect(p.Topic)
 	switch {
+	case bad != nil:
+		instructedBy(token).verdict.reason = bad.Error()
+		return u.refuseInstructed(token, mqtt.ImplementationSpecificError)
 	case !c.checkTopicName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.refusedTopics.Add(1)
 		return u.refuse(token, mqtt.TopicNameInvalid)
@@ -169,7 +179,7 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 
 // refuse refuses an invalid publish. At QoS 0, and always in MQTT 3, that is only possible by closing the connection.
 func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
-	if token.Kind == 0 || u.client.version != mqtt.V5 {
+	if in := instructedBy(token); token.Kind == 0 && (in == nil || !in.reply) || u.client.version != mqtt.V5 {
 		return benignError{&mqtt.Error{Code: code}}
 	}
 	u.notOrdered(token, code)
@@ -195,6 +205,15 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 	if err := c.callPublishHook(&u.publish.Message); err != nil {
 		return u.refusedByHook(token, err)
 	}
+	instructed := instructedBy(token)
+	if instructed != nil {
+		if code, err := instructed.check(c, &u.publish.Message, p.Topic); err != nil {
+			return err
+		} else if code.Failed() {
+			return u.refuseInstructed(token, code)
+		}
+	}
+	u.publish.Instructions = instructed.instructions()
 	if admit := c.broker.config.Admit; admit != nil {
 		if code, order := admit(&u.publish.Message); !order {
 			return u.answerUnadmitted(token, code)
@@ -277,7 +296,7 @@ func (u *publisher) postpone(token replica.Token) {
 	c.backlog.add(postponed{
 		cmd:      &cmd,
 		token:    token,
-		size:     messageSize(m),
+		size:     messageSize(m) + cmd.Instructions.Size(),
 		deadline: time.Now().Add(c.broker.config.ConnectTimeout),
 	})
 	c.ReleasePacket(0) // the message is now charged as part of the backlog
@@ -292,7 +311,9 @@ func (u *publisher) detach(m *replica.Message) {
 }
 
 // ForgetMessage drops the reference to the last message.
-func (c *client) ForgetMessage() { c.publisher.publish.Message = replica.Message{} }
+func (c *client) ForgetMessage() {
+	c.publisher.publish.Message, c.publisher.publish.Instructions = replica.Message{}, nil
+}
 
 // answerUnadmitted answers a publish that Config.Admit keeps out of the stream.
 func (u *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) error {

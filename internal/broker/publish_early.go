@@ -15,6 +15,8 @@ type trackedPublish struct {
 	client *client
 	way    *trace.Timeline // nil if the publish is not traced
 
+	instructed *instructed // nil if the publish has no instructions
+
 	// Guarded by program.mu.
 	hasResult bool
 	result    publishResult // valid if hasResult
@@ -31,12 +33,17 @@ var unorderedProperty = mqtt.UserProperties(nil).Add("foxmq-unordered", "1")
 // result of the publish. It returns nil for other publishes.
 func (u *publisher) trackEarly(t *replica.Token) *trackedPublish {
 	c := u.client
-	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct {
+	if !c.broker.config.StallDispatchLocal || !c.broker.config.State.Stalled() || u.publish.Message.Direct || u.publish.Instructions != nil {
 		return nil
 	}
+	return u.tracked(t)
+}
+
+// tracked returns the trackedPublish that owns a token, and makes one if there is none.
+func (u *publisher) tracked(t *replica.Token) *trackedPublish {
 	f, ok := t.Owner.(*trackedPublish)
 	if !ok {
-		f = &trackedPublish{client: c}
+		f = &trackedPublish{client: u.client}
 		t.Owner = f
 	}
 	return f

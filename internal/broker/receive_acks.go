@@ -11,7 +11,7 @@ import (
 
 // acknowledge answers a publish at QoS 1 or 2. The caller wakes the writer. It may be called from any goroutine: MQTT
 // requires no order among a server's acknowledgements.
-func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, properties mqtt.UserProperties) {
+func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, why explanation) {
 	c := o.client
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -19,10 +19,11 @@ func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, properti
 		return
 	}
 	o.session.Answer(token.PacketID, token.Kind, code >= 0x80)
+	ack := mqtt.Ack{PacketID: token.PacketID, Code: code, ReasonString: why.reason, UserProperties: why.properties}
 	if token.Kind == 1 {
-		o.control = (&mqtt.Puback{PacketID: token.PacketID, Code: code, UserProperties: properties}).Append(o.control, c.version)
+		o.control = (*mqtt.Puback)(&ack).Append(o.control, c.version)
 	} else {
-		o.control = (&mqtt.Pubrec{PacketID: token.PacketID, Code: code, UserProperties: properties}).Append(o.control, c.version)
+		o.control = (*mqtt.Pubrec)(&ack).Append(o.control, c.version)
 	}
 	o.change.Broadcast()
 }
@@ -30,7 +31,11 @@ func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, properti
 // answer acknowledges a publish that does not go through the stream, unless it is at QoS 0, and wakes the writer.
 func (o *outbox) answer(token replica.Token, code mqtt.ReasonCode) {
 	if token.Kind > 0 {
-		o.acknowledge(token, code, nil)
+		var why explanation
+		if in := instructedBy(token); in != nil {
+			why = o.client.explainAck(&in.verdict)
+		}
+		o.acknowledge(token, code, why)
 		o.wake()
 	}
 }

@@ -39,6 +39,9 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 	if !q.queues && isReserved(s.Filter) {
 		c.warnReserved(s.Filter)
 	}
+	if code, decided := q.checkNotice(s); decided {
+		return code, nil
+	}
 	if !q.joins(s.Filter) {
 		return c.checkSubscription(s)
 	}

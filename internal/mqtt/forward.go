@@ -72,3 +72,20 @@ func (f *Forwarded) Append(dst []byte) []byte {
 	dst = appendOptional(dst, propCorrelationData, f.CorrelationData)
 	return append(dst, f.UserProperties...)
 }
+
+// CutUserProperties returns a copy of valid forwarded properties without the user properties for which cut returns true. The others keep
+// their order.
+func CutUserProperties(forward []byte, cut func(name, value string) bool) (rest []byte) {
+	for d := forwardDecoder(forward); d.next(); {
+		if d.prop.id != propUserProperty {
+			rest = append(rest, d.prop.raw...)
+			continue
+		}
+		for name, value := range UserProperties(d.prop.raw).All() {
+			if !cut(name, value) {
+				rest = UserProperties(rest).Add(name, value)
+			}
+		}
+	}
+	return rest
+}

@@ -12,10 +12,17 @@ import (
 // long each node waits for the one in the slot before it to submit a tick.
 const tickInterval = int64(time.Second)
 
+// The state machine's running clock needs punctual ticks. While it runs, these times replace tickInterval.
+const (
+	beatInterval = int64(20 * time.Millisecond)  // the shortest time between two ticks of a node
+	beatStagger  = int64(200 * time.Millisecond) // how long each node waits for the one before it
+)
+
 // deadline is the consensus time at which the state machine has something to do, and the node that is responsible for it.
 type deadline struct {
 	at   int64
 	node int
+	beat int64 // the running clock's beat, at least 1; 0 if that clock stands still
 }
 
 // watchDeadline copies the state machine's deadline for the loop. The applier calls it before handleOwnResults, so that a tick is not
@@ -23,7 +30,13 @@ type deadline struct {
 func (n *Node) watchDeadline(m *replica.Machine) {
 	var next *deadline
 	if at, node, ok := m.Deadline(); ok {
-		next = &deadline{at, node}
+		next = &deadline{at: at, node: node}
+	}
+	if beat, node, ok := m.Beat(); ok {
+		if next != nil {
+			beat = min(beat, next.at-m.Time())
+		}
+		next = &deadline{at: m.Time() + beat, node: node, beat: max(beat, 1)}
 	}
 	last := n.deadline.Load()
 	if last == nil && next == nil || last != nil && next != nil && *last == *next {
@@ -88,8 +101,11 @@ func (l *loop) nextTick() int64 {
 	}
 	members := len(l.node.peers)
 	rank := (l.node.cfg.Self - max(0, l.node.list.Slot(d.node)) + members) % members
-	due := d.at - l.node.cfg.Clock.Ahead() + int64(rank)*tickInterval
-	return max(due, l.ticked+tickInterval)
+	stagger, interval := tickInterval, tickInterval
+	if d.beat > 0 { // the interval grows with the beat, or a node whose clock is ahead would tick all the time
+		stagger, interval = beatStagger, min(max(d.beat/2, beatInterval), tickInterval)
+	}
+	return max(d.at-l.node.cfg.Clock.Ahead()+int64(rank)*stagger, l.ticked+interval)
 }
 
 // tick submits a tick if one is due. If the pool is full, none is needed.

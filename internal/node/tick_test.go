@@ -22,12 +22,15 @@ func TestNextTick(t *testing.T) {
 		want    int64
 	}{
 		{"nothing to wait for", 0, nil, 0, false, driver.Active, 0},
-		{"the node itself", 2, &deadline{at, 2}, 0, false, driver.Active, at},
-		{"the next one", 3, &deadline{at, 2}, 0, false, driver.Active, at + tickInterval},
-		{"around the book", 1, &deadline{at, 2}, 0, false, driver.Active, at + 3*tickInterval},
-		{"again", 2, &deadline{at, 2}, at + 5, false, driver.Active, at + 5 + tickInterval},
-		{"on its way", 2, &deadline{at, 2}, at + 5, true, driver.Active, 0},
-		{"behind", 2, &deadline{at, 2}, 0, false, driver.Behind, 0},
+		{"the node itself", 2, &deadline{at, 2, 0}, 0, false, driver.Active, at},
+		{"the next one", 3, &deadline{at, 2, 0}, 0, false, driver.Active, at + tickInterval},
+		{"around the book", 1, &deadline{at, 2, 0}, 0, false, driver.Active, at + 3*tickInterval},
+		{"again", 2, &deadline{at, 2, 0}, at + 5, false, driver.Active, at + 5 + tickInterval},
+		{"on its way", 2, &deadline{at, 2, 0}, at + 5, true, driver.Active, 0},
+		{"a beat, the next one", 3, &deadline{at, 2, 1}, 0, false, driver.Active, at + beatStagger},
+		{"a short beat again", 2, &deadline{at, 2, 1}, at + 5, false, driver.Active, at + 5 + beatInterval},
+		{"a long beat again", 2, &deadline{at, 2, 10 * tickInterval}, at + 5, false, driver.Active, at + 5 + tickInterval},
+		{"behind", 2, &deadline{at, 2, 0}, 0, false, driver.Behind, 0},
 	} {
 		n := &Node{shared: newShared(&Config{PoolBytes: 1}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Self: test.self, Clock: clock.New(clock.Config{})}, peers: make([]*mailbox, 4)}
 		n.driverStatus.Store(&driver.Status{State: test.state})

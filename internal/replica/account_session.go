@@ -31,7 +31,7 @@ func (m *Machine) exceedsConnect(a *account, c *Connect, node int, old *session,
 	if old != nil {
 		here, connected, wasPersistent, had = oneIf(old.connected && old.conn.Node == node), oneIf(old.connected), oneIf(old.persistent), old.cost()
 	}
-	own, wants := oneIf(old.heldBy(a)), sessionCost(c.ClientID, c.Will)+userCost(c.User)
+	own, wants := oneIf(old.heldBy(a)), c.cost()
 	return cmp.Or(
 		m.exceeds(a, PoolConnections, countPool(m.limits.Connections, len(m.members.nodes[node].connections)), 1-here, 1-own*connected),
 		m.exceeds(a, PoolSessions, countPool(m.limits.Sessions, m.counts.Sessions), oneIf(persistent)-wasPersistent, oneIf(persistent)-own*wasPersistent),

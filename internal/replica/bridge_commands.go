@@ -193,6 +193,7 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 	b.publisher.conn = Conn{Node: res.Node, Incarnation: res.Header.Incarnation}
 	b.publisher.account = m.accounts.pin(Holder{BridgeHolder, b.Name})
 	defer m.accounts.unpin(b.publisher.account)
+	c.Message.Sender = m.senderOf(&b.publisher)
 	if c.Message.Retain && !m.retain(&b.publisher, &c.Message) {
 		if c.IfAbsent || c.Refresh != 0 {
 			return Full

@@ -18,7 +18,9 @@ const (
 
 // advance sets the state machine's time to that of a transaction.
 func (m *Machine) advance(now int64) {
-	if passed := now - m.Time(); passed > shortestGap && m.level >= level.Queues {
+	passed := now - m.Time()
+	m.run(passed)
+	if passed > shortestGap && m.level >= level.Queues {
 		m.gaps += passed
 	}
 	m.time = now - m.gaps

@@ -48,6 +48,8 @@ type Connect struct {
 	Expiry     uint32   // session expiry interval in seconds, as granted
 	Will       *Message // nil without a will; its expiry counts from its publication
 	WillDelay  uint32   // seconds from the end of the connection; 0 without a will
+
+	WillInstructions *Instructions // followed when the will is published; nil if there are none
 }
 
 // End reports that a connection has ended. If the connection was superseded before, End is Stale, because the will was
@@ -73,6 +75,8 @@ type Publish struct {
 	// local sessions, the node detects duplicates itself.
 	PacketID uint16
 	Message  Message
+
+	Instructions *Instructions // nil for an ordinary message
 }
 
 // Release is a PUBREL in a persistent session. The packet identifier may then be used for another message. The outcome is

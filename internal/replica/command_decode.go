@@ -120,6 +120,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.setQuota()
 	case kindResend:
 		return d.resend()
+	case kindInstructions:
+		return d.instructed()
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:
@@ -301,6 +303,9 @@ func (d *decoder) message(m *Message) {
 	m.Topic = d.topic()
 	if m.Direct = flags&flagDirect != 0; m.Direct && (d.level < level.Queues || !topic.IsDirect(m.Topic)) {
 		d.Fail("unknown flags")
+	}
+	if flags&flagSender != 0 {
+		m.Sender = d.sender()
 	}
 	if m.HasExpiry {
 		m.Expiry = d.uint32()

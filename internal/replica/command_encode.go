@@ -33,6 +33,7 @@ const (
 	kindRemoveQueue
 	kindSetQuota
 	kindResend
+	kindInstructions // Instructions, followed by a Publish or a Connect
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.
@@ -41,6 +42,7 @@ const (
 	flagExpiry
 	flagProperties
 	flagDirect
+	flagSender
 	flagsEnd
 )
 
@@ -86,6 +88,7 @@ func (h Header) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (p *Publish) Append(dst []byte) []byte {
+	dst = p.Instructions.appendPrefix(dst)
 	if p.PacketID == 0 {
 		return p.Message.append(appendHead(dst, kindPublish, p.Connection))
 	}
@@ -96,7 +99,7 @@ func (p *Publish) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
-	dst = appendHead(dst, kindConnect, c.Connection)
+	dst = appendHead(c.WillInstructions.appendPrefix(dst), kindConnect, c.Connection)
 	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser)|
 		bit(c.Bound, connectBound)|bit(c.Operator, connectOperator))
 	dst = appendUser(appendString(dst, c.ClientID), c.User)
@@ -203,9 +206,12 @@ func (*Tick) Append(dst []byte) []byte { return append(dst, kindTick) }
 // append appends the message's encoding. The payload comes last and has no length, as it extends to the end of the command.
 func (m *Message) append(dst []byte) []byte {
 	flags := m.QoS | bit(m.Retain, flagRetain) | bit(m.HasExpiry, flagExpiry) |
-		bit(len(m.Properties) > 0, flagProperties) | bit(m.Direct, flagDirect)
+		bit(len(m.Properties) > 0, flagProperties) | bit(m.Direct, flagDirect) | bit(m.Sender != nil, flagSender)
 	dst = append(dst, flags)
 	dst = appendString(dst, m.Topic)
+	if m.Sender != nil {
+		dst = m.Sender.append(dst)
+	}
 	if m.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(m.Expiry))
 	}

@@ -10,6 +10,8 @@
 //	command*, message   the input: commands and their encoding
 //	effect*, drops      the output: effects, and reports of dropped messages
 //	publish, position   finding the recipients of a message, and its position in the stream
+//	instructions        publishing under a condition (condition) or only once (once)
+//	sender              the publisher of a stored message, and the scope of names that clients choose
 //	session*            connections, sessions and wills, with their subscriptions and queued deliveries
 //	retained*           retained messages, and sending them to new subscriptions
 //	shared              shared subscriptions ($share/)
@@ -19,7 +21,7 @@
 //	ban, keyvalue       bans, and values that operators store, such as users
 //	bridge*             bridges to remote systems
 //	members*            members that join, leave or are declared dead
-//	clock               consensus time and timers
+//	clock*              consensus time and timers, and a clock that leaves out stalls
 //	tree                the Merkle tree over the stream
 //	records*            the state as keys and values: [Machine.Flush], [Machine.Hash] and [Load]
 //	view                read-only views for operators

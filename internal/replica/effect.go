@@ -141,6 +141,8 @@ const (
 	// Refused: a full work queue with the policy RefuseNew matches a Publish (work_refuse.go), or the client ID of a Connect is bound to
 	// another user.
 	Refused
+	// Unmet: a condition of a Publish does not hold.
+	Unmet
 )
 
 // Token lets a node recognise its own transactions in the results. It is never sent to other nodes.
@@ -160,6 +162,7 @@ type Result struct {
 	Outcome Outcome
 	Effects []Effect
 	Drops   []loss.Drop // acknowledged messages that the transaction or its timers have dropped, in no particular order
+	Answer  *Answer     // for a Publish with Instructions that is Applied, Unmet, or Repeated because of its ID; otherwise nil
 	// Own is true if this node submitted the transaction since it started. Token is then the token that it was submitted with. Own results
 	// arrive once each, in the order of submission, and never with the outcome Ignored. The state machine leaves both fields zero; package
 	// node sets them.

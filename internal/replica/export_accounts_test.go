@@ -52,6 +52,9 @@ func (m *Machine) Audit() error {
 		add(e.account.Holder, PoolRetained, 1)
 		add(e.account.Holder, PoolRetainedBytes, e.size())
 	}
+	for key := range m.once.byKey {
+		add(key.Holder, PoolOnceIDs, 1)
+	}
 	jobBytes := 0
 	for _, q := range m.work.byName {
 		add(q.account.Holder, PoolQueues, 1)

@@ -54,6 +54,10 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		d.text(key)
 		d.text(string(e.Value))
 	}
+	d.numbers(uint64(m.running.now))
+	for i := range m.once.queue.Len() {
+		d.text(string((*m.once.queue.At(i)).appendValue(nil)))
+	}
 	var quotas []string
 	for _, a := range m.accounts.byHolder {
 		if a.quota != nil {
@@ -126,6 +130,8 @@ func (d *stateDigest) session(s *session) {
 	d.conn(s.conn)
 	d.bits(s.connected, s.persistent, s.anonymous)
 	d.conn(s.overtaken)
+	d.numbers(s.connectedAt)
+	d.text(string(s.willInstructions.appendPrefix(nil)))
 	d.numbers(s.createdAt, uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at))
 	d.message(s.will)
 	d.numbers(uint64(len(s.subscriptions)))

@@ -35,6 +35,8 @@ type Limits struct {
 
 	Bans int
 
+	OnceIDs int // IDs of messages that are remembered for OnceWindow
+
 	Entries    int
 	EntryBytes int // total size of the keys and values that operators store
 }
@@ -55,6 +57,7 @@ var DefaultLimits = Limits{
 	Replay:               1024,
 	WorkQueues:           10_000,
 	Bans:                 10_000,
+	OnceIDs:              1 << 21,
 	Entries:              1 << 20,
 	EntryBytes:           256 << 20,
 }
@@ -75,7 +78,14 @@ const freeClientID = 256
 
 // cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the bytes of its client ID and user name
 // beyond freeClientID.
-func (s *session) cost() int { return sessionCost(s.client, s.will) + userCost(s.user) }
+func (s *session) cost() int {
+	return sessionCost(s.client, s.will) + userCost(s.user) + s.willInstructions.Size()
+}
+
+// cost returns the cost of the session after the CONNECT.
+func (c *Connect) cost() int {
+	return sessionCost(c.ClientID, c.Will) + userCost(c.User) + c.WillInstructions.Size()
+}
 
 func sessionCost(client string, will *Message) int {
 	cost := max(0, len(client)-freeClientID)
@@ -122,6 +132,10 @@ type Counts struct {
 	DirectUnknown   uint64 `json:"direct_unknown"`   // direct messages to a client that does not exist
 	DirectDiscarded uint64 `json:"direct_discarded"` // direct messages discarded because another user resumed the session
 
+	OnceIDs          int    `json:"once_ids"`          // IDs of messages that are remembered
+	OnceRefused      uint64 `json:"once_refused"`      // messages refused because there was no room to remember their ID
+	ConditionsFailed uint64 `json:"conditions_failed"` // messages and wills that were not published because a condition did not hold
+
 	Applied  uint64 `json:"applied"`
 	Repeated uint64 `json:"repeated"`
 	Stale    uint64 `json:"stale"`
@@ -153,7 +167,7 @@ func (m *Machine) Counts() Counts {
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes
 	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
 	c.Groups, c.WorkQueues = len(m.groups.byName), len(m.work.byName)
-	c.Bans = len(m.bans.byTarget)
+	c.Bans, c.OnceIDs = len(m.bans.byTarget), len(m.once.byKey)
 	c.Entries, c.EntryBytes = len(m.keyValues.byKey), m.keyValues.bytes
 	return c
 }

@@ -22,6 +22,8 @@ type Machine struct {
 	bans      bans
 	bridges   bridges
 	keyValues keyValues
+	once      onceIDs
+	running   runningClock
 	tree      tree
 
 	changes changes
@@ -77,6 +79,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.messages = 0
 	before := m.time
 	m.advance(now)
+	m.running.submitter = node
 	if len(m.sessions.unconverted) > 0 {
 		m.convert(before)
 	}
@@ -84,6 +87,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	*res = Result{} // cleared and then filled field by field, which is faster than copying a struct literal
 	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
 	m.retained.expire(m.time)
+	m.forgetOnce()
 	m.expireBans(res)
 	m.runTimers(res)
 	if len(m.work.expiring)+len(m.work.idle) > 0 {

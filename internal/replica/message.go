@@ -13,6 +13,8 @@ type Message struct {
 	// Properties are the properties that are forwarded unaltered, in MQTT 5 wire form without a length, in the
 	// publisher's order: payload format, content type, response topic, correlation data, user properties.
 	Properties []byte
+	// Sender is set by the state machine when it publishes the message, from level.Shares on. It is nil in older messages.
+	Sender *Sender
 	// Expiry is the message expiry interval in seconds, counted from the message's consensus time. It is only valid if
 	// HasExpiry is true.
 	Expiry    uint32
@@ -33,7 +35,7 @@ func (m *Message) deadline(since int64) int64 {
 
 // size returns the size of the message that counts towards Limits.
 func (m *Message) size() int {
-	return len(m.Topic) + len(m.Payload) + len(m.Properties) + messageOverhead
+	return len(m.Topic) + len(m.Payload) + len(m.Properties) + m.Sender.size() + messageOverhead
 }
 
 // Most nodes have no subscriber for most messages. Lending avoids copying such messages out of the events that carry them.

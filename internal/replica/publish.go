@@ -18,7 +18,22 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	if once && !m.mayAddUnreleased(s, p.PacketID) {
 		return Full
 	}
-	switch msg := &p.Message; {
+	p.Message.Sender = m.senderOf(s)
+	var outcome Outcome
+	if p.Instructions == nil {
+		outcome = m.publishMessage(s, &p.Message, res)
+	} else {
+		outcome = m.follow(s, p, res)
+	}
+	if once && (outcome == Applied || outcome == Repeated || outcome == Unmet && p.Instructions.Quiet) { // the client gets a successful PUBREC
+		m.addUnreleased(s, p.PacketID)
+	}
+	return outcome
+}
+
+// publishMessage retains and delivers a message, or refuses it without any effect.
+func (m *Machine) publishMessage(s *session, msg *Message, res *Result) Outcome {
+	switch {
 	case msg.Direct:
 		if to, b := m.sendDirect(s, msg, res); to != nil {
 			m.allows(m.exceedsDelivery(to, b, 0))
@@ -33,9 +48,6 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 		fallthrough
 	default:
 		m.deliver(s, msg, res)
-	}
-	if once {
-		m.addUnreleased(s, p.PacketID)
 	}
 	return Applied
 }

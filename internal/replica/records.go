@@ -33,6 +33,8 @@ import (
 //	worker        session, name          a session's membership in a work queue
 //	job           name, serial           a message in a work queue, with the ID of its body, its failures and who has it
 //	quota         user                   the limits that an operator has set for the user (account_quota.go)
+//	clock         -                      the time on the running clock (clock_running.go)
+//	once          index                  the ID of the message at that index, and until when it is remembered (once.go)
 //
 // From level 7 on, a retained message, a work queue and the body of a direct message begin with the user, operator or bridge that is
 // charged for them (account.go).
@@ -60,6 +62,8 @@ const (
 	recordWorker    = 41
 	recordJob       = 42
 	recordQuota     = 50
+	recordClock     = 60
+	recordOnce      = 61
 )
 
 // The flags of a session's record.
@@ -71,7 +75,7 @@ const (
 	sessionOvertook
 	sessionUser
 	sessionAnonymous
-	sessionEnd
+	sessionConnectedAt // the record has session.connectedAt, and the will may have instructions
 )
 
 // The flags of a queued delivery's record. The two lowest bits are the QoS.
@@ -161,12 +165,15 @@ func (s *session) appendKey(dst []byte) []byte {
 func (s *session) appendValue(dst []byte) []byte {
 	dst = append(dst, bit(s.connected, sessionConnected)|bit(s.persistent, sessionPersistent)|
 		bit(s.will != nil, sessionWill)|bit(s.endAt.urgent, sessionUrgent)|bit(s.hasOvertaken(), sessionOvertook)|
-		bit(s.user != "", sessionUser)|bit(s.anonymous, sessionAnonymous))
+		bit(s.user != "", sessionUser)|bit(s.anonymous, sessionAnonymous)|bit(s.connectedAt > 0, sessionConnectedAt))
 	dst = appendNumbers(dst, s.createdAt, uint64(s.conn.Node), s.conn.Incarnation, s.conn.Number,
 		uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at), s.queue.next-s.queue.implied, s.queue.offered)
 	dst = appendUser(appendString(dst, s.client), s.user)
 	if s.hasOvertaken() {
 		dst = appendNumbers(dst, uint64(s.overtaken.Node), s.overtaken.Incarnation, s.overtaken.Number)
+	}
+	if s.connectedAt > 0 {
+		dst = s.willInstructions.appendPrefix(append(appendNumbers(dst, s.connectedAt), bit(s.willInstructions != nil, 1)))
 	}
 	if s.will != nil {
 		dst = s.will.append(dst)

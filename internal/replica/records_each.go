@@ -8,6 +8,10 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := walk{machine: m, f: f, bodies: map[*body]struct{}{}}
 	w.emit(&m.meta)
 	w.emit(&m.tree)
+	w.emit(&m.running)
+	for _, e := range m.once.byKey {
+		w.emit(e)
+	}
 	for i := range m.members.nodes {
 		w.emit(m.members.nodes[i])
 		for _, p := range m.members.nodes[i].partial.pieces {

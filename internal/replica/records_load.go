@@ -120,6 +120,8 @@ var recordReaders = [256]func(*loader) record{
 	recordBridge:       (*loader).bridge,
 	recordEntry:        (*loader).entry,
 	recordQuota:        (*loader).quota,
+	recordClock:        (*loader).runningClock,
+	recordOnce:         (*loader).once,
 }
 
 // pastIndex reads the index of a transaction that was already applied.

@@ -8,7 +8,7 @@ import (
 
 func (l *loader) session() record {
 	d := &l.decoder
-	flags := d.flags(sessionEnd)
+	flags := d.Byte()
 	s := &session{connected: flags&sessionConnected != 0, persistent: flags&sessionPersistent != 0, createdAt: l.pastIndex()}
 	s.conn.Node = l.node()
 	s.conn.Incarnation, s.conn.Number = d.Uvarint(), d.connection()
@@ -21,9 +21,16 @@ func (l *loader) session() record {
 	if flags&sessionOvertook != 0 {
 		s.overtaken = Conn{Node: l.node(), Incarnation: d.Uvarint(), Number: d.connection()}
 	}
+	if flags&sessionConnectedAt != 0 {
+		d.require(level.Shares)
+		if s.connectedAt = l.pastIndex(); d.flags(2) != 0 && l.check(d.Byte() == kindInstructions, "instructions") {
+			s.willInstructions = d.instructions()
+		}
+	}
 	if flags&sessionWill != 0 {
 		s.will = l.message()
 	}
+	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will), "instructions of a will")
 	l.check(s.queue.offered <= s.queue.next, "offered what there is not")
 	l.check(s.persistent || s.expiry == 0 && s.connected, "local session without a connection")
 	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions in one place")

@@ -34,6 +34,10 @@ type session struct {
 	will       *Message
 	willDelay  uint32 // seconds
 
+	willInstructions *Instructions // nil unless the will has some
+	connectedAt      uint64        // index of the CONNECT of conn; 0 if that was below level.Shares
+	sender           *Sender       // see senderOf
+
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
 	queue         queue
 	bookmark      *bookmark      // position in the history; nil unless subscriptions began there
@@ -96,7 +100,10 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 		m.changeUser(s, c.User, a)
 	}
 	s.anonymous = c.User == "" && m.level >= level.Shares
-	m.setWill(s, c.Will)
+	if m.level >= level.Shares {
+		s.connectedAt, s.sender = m.index, nil
+	}
+	m.setWill(s, c.Will, c.WillInstructions)
 	m.groups.eachMembership(s, (*group).markOnline)
 	m.updateWorkers(s)
 	m.changes.touch(s)
@@ -123,7 +130,7 @@ func (m *Machine) roomForSession(old *session) bool {
 // roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of the session old, which may be nil. A
 // CONNECT that needs no more space is never refused.
 func (m *Machine) roomForWill(old *session, c *Connect) bool {
-	had, wants := 0, sessionCost(c.ClientID, c.Will)+userCost(c.User)
+	had, wants := 0, c.cost()
 	if old != nil {
 		had = old.cost()
 	}
@@ -131,9 +138,9 @@ func (m *Machine) roomForWill(old *session, c *Connect) bool {
 }
 
 // setWill replaces the session's will. Nil removes it.
-func (m *Machine) setWill(s *session, will *Message) {
+func (m *Machine) setWill(s *session, will *Message, in *Instructions) {
 	had := s.cost()
-	s.will = will
+	s.will, s.willInstructions = will, in
 	m.chargeWill(s, s.cost()-had)
 }
 
@@ -212,7 +219,7 @@ func (m *Machine) forgetOvertaken(s *session) {
 // publishOvertaken publishes a late message at QoS 0 of the superseded connection. The first late message at QoS 1 or 2 ends this: the
 // client will resend that message, and later messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
-	if p.Message.QoS > 0 {
+	if p.Message.QoS > 0 || p.Instructions != nil { // instructions belong to a connection, and this one has ended
 		m.forgetOvertaken(s)
 		return Stale
 	}

@@ -66,7 +66,7 @@ func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
 	m.changes.touch(s)
 	if !publishWill {
-		m.setWill(s, nil)
+		m.setWill(s, nil, nil)
 	}
 	if s.expiry == 0 {
 		m.endSession(s, res)
@@ -114,12 +114,17 @@ func (m *Machine) endSession(s *session, res *Result) {
 // because the client is gone and cannot be told.
 func (m *Machine) publishWill(s *session, res *Result) {
 	s.willAt.stop()
-	will := s.will
+	will, in := s.will, s.willInstructions
 	if will == nil {
 		return
 	}
-	m.setWill(s, nil)
+	m.setWill(s, nil, nil)
 	m.changes.touch(s)
+	will.Sender = m.senderOf(s)
+	if in != nil && m.unmet(s, in.If, will) != nil {
+		m.counts.ConditionsFailed++
+		return
+	}
 	if will.Direct {
 		if to, b := m.sendDirect(s, will, res); to != nil {
 			m.loseOverflow(to, b, 0)
@@ -127,7 +132,9 @@ func (m *Machine) publishWill(s *session, res *Result) {
 		return
 	}
 	if will.Retain && !m.retain(s, will) {
-		m.lose(loss.RetainedFull, s.owner(), 1)
+		if m.lose(loss.RetainedFull, s.owner(), 1); in != nil {
+			return // otherwise the next message with the same condition would win too
+		}
 	}
 	m.deliver(s, will, res)
 }

@@ -137,6 +137,10 @@ func (q *Question) decidePublish(r Rights) Verdict {
 	case !strings.HasPrefix(name, "$"): // most topics
 	case topic.IsSystem(name) && name != topic.BridgeState(q.Client):
 		return Verdict{cause: "topics below $SYS are read-only"}
+	case strings.HasPrefix(name, topic.FirstPrefix):
+		return q.decideFirst(r)
+	case topic.IsNotice(name) && !clears:
+		return Verdict{cause: "only the cluster publishes on this topic"}
 	case strings.HasPrefix(name, topic.ProgramPrefix) && !q.Program:
 		return Verdict{cause: "topics below $foxmq/ are read-only"}
 	case q.Plain:
@@ -148,6 +152,18 @@ func (q *Question) decidePublish(r Rights) Verdict {
 		return Verdict{May: r.MayAddress(q.User, q.Client, name, q.QoS, q.Retain)}
 	}
 	return Verdict{May: r.MayPublish(q.User, q.Client, q.Topic, q.QoS, q.Retain)}
+}
+
+// decideFirst answers for $foxmq/first/TOPIC, which retains a message on TOPIC under a condition.
+func (q *Question) decideFirst(r Rights) Verdict {
+	name := strings.TrimPrefix(q.Topic, topic.FirstPrefix)
+	switch {
+	case name == "" || name[0] == '$':
+		return Verdict{cause: "want $foxmq/first/TOPIC, where TOPIC does not begin with $"}
+	case !r.MayReceive(q.User, q.Client, name):
+		return Verdict{cause: "a condition needs the right to subscribe to its topic"}
+	}
+	return Verdict{May: r.MayPublish(q.User, q.Client, name, q.QoS, true)}
 }
 
 func (q *Question) decideJoin(r Rights) Verdict {

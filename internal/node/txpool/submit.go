@@ -77,7 +77,7 @@ func publishSize(cmd replica.Command) int {
 	if !ok {
 		return 0
 	}
-	return publishHead + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
+	return publishHead + p.Instructions.Size() + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
 }
 
 // Submit submits a client's command; the node's own commands have a zero Key. It waits until there is room or ctx is done, but not

@@ -1,0 +1,119 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// A notice is a message from the cluster to one connection, such as the result of a publish. It is sent at QoS 0, so it is never queued for
+// a session. It is never dropped either: if it cannot be delivered, the connection is closed.
+
+// levelProperty is the user property of CONNACK that names the state machine's level.
+const levelProperty = "foxmq-level"
+
+// needsLevel returns the error for a feature that the state machine's level does not have yet.
+func needsLevel(feature string) error {
+	return fmt.Errorf("%.200s needs machine level %d; upgrade all nodes", feature, level.Shares)
+}
+
+// announceLevel adds the level to a successful CONNACK, unless that would exceed the client's Maximum Packet Size.
+func (c *client) announceLevel(ack *mqtt.Connack) {
+	if c.version != mqtt.V5 || c.broker.config.Level == nil {
+		return
+	}
+	before := ack.UserProperties
+	ack.UserProperties = before.Add(levelProperty, decimal(c.broker.config.Level()))
+	if c.maxPacket > 0 && !c.outbox.fits(len(ack.Append(nil, c.version))) {
+		ack.UserProperties = before
+	}
+}
+
+// tell queues a notice behind the client's other messages.
+func (d *dispatcher) tell(c *client, m *replica.Message) {
+	if e, ok := c.noticeEntry(m, nil); ok {
+		c.outbox.push(&e)
+		d.work++
+		d.wakeLater(c)
+	}
+}
+
+// noticeEntry returns the queue entry for a notice with the given subscription identifiers. If the notice exceeds the client's Maximum
+// Packet Size, it closes the connection and returns false.
+func (c *client) noticeEntry(m *replica.Message, ids []uint32) (e session.Entry[outgoing], ok bool) {
+	e = entry(outgoing{message: m, extras: &entryExtras{ids: ids, notice: true}}, 0, 0)
+	if e.Retain = m.Retain; c.outbox.fitsEntry(&e) {
+		return e, true
+	}
+	c.broker.counters.oversized.Add(1)
+	c.close(mqtt.PacketTooLarge)
+	return e, false
+}
+
+func (o *outgoing) isNotice() bool { return o.extras != nil && o.extras.notice }
+
+var errSharedNotice = errors.New("what the cluster tells a connection cannot be shared or queued")
+
+// checkNotice decides about a subscription to notices, if that takes no look at permissions. It returns false for all other subscriptions.
+func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decided bool) {
+	_, filter, _ := topic.Parse(s.Filter)
+	if q.joins(s.Filter) {
+		_, filter, _ = topic.ParseQueue(s.Filter)
+	}
+	switch {
+	case !topic.IsNotice(filter):
+		return 0, false
+	case !q.client.broker.hasShares():
+		return q.refusal(mqtt.ImplementationSpecificError, needsLevel(filter)), true
+	case filter != s.Filter:
+		return q.refusal(mqtt.TopicFilterInvalid, errSharedNotice), true
+	}
+	// These two come without a subscription, but some libraries pass a message on only if they have one.
+	return mqtt.ReasonCode(s.QoS), filter == topic.Result || filter == topic.Snapshot
+}
+
+// switchedOn reports whether a SUBSCRIBE has the user property with the value 1. It refuses all subscriptions if the property has another
+// value, or if the level is below level.Shares.
+func (q *request) switchedOn(p *mqtt.Subscribe, property string) (on bool) {
+	for name, value := range p.UserProperties.All() {
+		var err error
+		switch {
+		case name != property:
+			continue
+		case !q.client.broker.hasShares():
+			err = needsLevel(name)
+		case value != "1":
+			err = fmt.Errorf("%s: want 1", name)
+		default:
+			on = true
+			continue
+		}
+		for i := range q.codes {
+			q.refuse(i, err)
+		}
+		return false
+	}
+	return on
+}
+
+// refuse refuses the subscription at an index of the packet with 0x83, unless it is refused already.
+func (q *request) refuse(index int, why error) {
+	if !q.codes[index].Failed() {
+		q.codes[index] = q.refusal(mqtt.ImplementationSpecificError, why)
+	}
+}
+
+// refusal counts and explains the refusal of a subscription, and returns its code.
+func (q *request) refusal(code mqtt.ReasonCode, why error) mqtt.ReasonCode {
+	q.client.broker.counters.refusedFilters.Add(1)
+	q.client.logRefusal("subscription refused", zap.Error(why))
+	q.explanation = explain(why)
+	return code
+}

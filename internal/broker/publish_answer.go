@@ -1,0 +1,156 @@
+package broker
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// failedProperty is the user property of a refusal that has the failed condition, as the client wrote it.
+const failedProperty = "foxmq-failed"
+
+// verdict is what became of a publish with instructions.
+type verdict struct {
+	code     mqtt.ReasonCode
+	at       position // of the message; of the first one if it is repeated; of the retained one that a failed condition found
+	failed   string
+	reason   string
+	repeated bool
+}
+
+// decide sets the verdict from the state machine's result.
+func (in *instructed) decide(r *replica.Result) {
+	v := &in.verdict
+	v.code, v.at, v.repeated = codeOfOutcome(r.Outcome), positionOfAnswer(r.Answer), r.Outcome == replica.Repeated
+	switch r.Outcome {
+	case replica.Applied:
+		v.code = successCode(r)
+	case replica.Unmet:
+		v.failed = in.texts[r.Answer.Failed]
+		v.reason = fmt.Sprintf("the condition %.200q does not hold", v.failed)
+	}
+}
+
+func positionOfAnswer(a *replica.Answer) position {
+	if a == nil {
+		return position{}
+	}
+	return position{a.Index, a.Time + a.Gaps, a.Number}
+}
+
+func (v *verdict) explanation() explanation {
+	var properties mqtt.UserProperties
+	if v.failed != "" {
+		properties = properties.Add(failedProperty, v.failed)
+	}
+	return explanation{v.reason, append(properties, v.at.properties(&replica.Message{})...)}
+}
+
+// explainAck returns as much of the verdict as the client accepts in an acknowledgement [MQTT-3.1.2-29] [MQTT-3.4.2-2] [MQTT-3.4.2-3].
+func (c *client) explainAck(v *verdict) explanation {
+	if c.terse || c.version != mqtt.V5 {
+		return explanation{}
+	}
+	full := v.explanation()
+	for _, e := range []explanation{full, {properties: full.properties}} {
+		if c.maxPacket == 0 || c.outbox.fits(len((&mqtt.Puback{ReasonString: e.reason, UserProperties: e.properties}).Append(nil, c.version))) {
+			return e
+		}
+	}
+	return explanation{}
+}
+
+// answerInstructed answers a publish with instructions that was ordered, unless a newer connection has taken over the client id.
+func (d *dispatcher) answerInstructed(c *client, in *instructed, r *replica.Result) {
+	c.publisher.countResult()
+	switch v := &in.verdict; {
+	case r.Outcome == replica.Stale:
+		return
+	case v.code == mqtt.QuotaExceeded && (r.Token.Kind > 0 || !in.reply):
+		d.refused(c, r)
+	case r.Token.Kind == 0:
+	case in.Quiet:
+		c.outbox.acknowledge(r.Token, mqtt.Success, explanation{})
+	default:
+		c.outbox.acknowledge(r.Token, v.code, c.explainAck(v))
+	}
+	if d.wakeLater(c); in.reply {
+		d.tell(c, in.result())
+	}
+}
+
+// result returns the notice with the verdict.
+func (in *instructed) result() *replica.Message {
+	v := &in.verdict
+	result := struct {
+		OK       bool   `json:"ok"`
+		Code     byte   `json:"code"`
+		Topic    string `json:"topic"`
+		Version  string `json:"version,omitzero"`
+		Index    uint64 `json:"index,omitzero"`
+		Number   uint32 `json:"number,omitzero"`
+		Failed   string `json:"failed,omitzero"`
+		Reason   string `json:"reason,omitzero"`
+		Repeated bool   `json:"repeated,omitzero"`
+	}{!v.code.Failed(), byte(v.code), in.topic, "", v.at.index, v.at.number, v.failed, v.reason, v.repeated}
+	if v.at.index > 0 {
+		result.Version = history.MessageID{Index: v.at.index, Number: v.at.number}.String()
+	}
+	if !result.OK && result.Reason == "" {
+		result.Reason = v.code.String()
+	}
+	payload, _ := json.Marshal(result) // cannot fail for these types
+	f := mqtt.Forwarded{CorrelationData: in.correlation, UserProperties: v.explanation().properties}
+	return &replica.Message{Topic: topic.Result, Payload: payload, Properties: f.Append(nil)}
+}
+
+// tellUnordered records the code of a publish that will not be ordered, and sends its result if the client wants that. It waits for the
+// apply goroutine, so never call it from there.
+func (c *client) tellUnordered(in *instructed, code mqtt.ReasonCode) {
+	if in.verdict.code = code; in.reply {
+		_ = c.broker.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
+			c.broker.tell(c, in.result())
+			c.broker.wakeAll()
+		})
+	}
+}
+
+// findFirst gives a repeated PUBLISH at QoS 2 the position of the first one, if its ID is remembered.
+func (c *client) findFirst(in *instructed) {
+	if in.verdict.repeated = true; in.Once != "" {
+		c.source.Pause()
+		_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+			in.verdict.at = positionOfAnswer(m.FirstAnswer(c.id, in.Once))
+		})
+	}
+}
+
+// refuseInstructed refuses a publish because of its instructions. The verdict has the reason.
+func (u *publisher) refuseInstructed(token replica.Token, code mqtt.ReasonCode) error {
+	c, in := u.client, instructedBy(token)
+	c.logRefusal("publish refused", zap.String("reason", in.verdict.reason))
+	if code == mqtt.NotAuthorized {
+		c.broker.counters.deniedPublishes.Add(1)
+		return u.deny(token, code)
+	}
+	if token.Kind == 0 && !in.reply {
+		c.closeExplained(code, in.verdict.explanation())
+	}
+	return u.refuse(token, code)
+}
+
+// closeExplained closes the connection with a reason string and user properties, as far as the client accepts them [MQTT-3.14.2-3]. It
+// reports whether the connection was still open.
+func (c *client) closeExplained(code mqtt.ReasonCode, why explanation) bool {
+	last := mqtt.Disconnect{Code: code, ReasonString: why.reason, UserProperties: why.properties}
+	if !c.outbox.fits(len(last.Append(nil, mqtt.V5))) {
+		last = mqtt.Disconnect{Code: code}
+	}
+	return c.outbox.disconnect(last)
+}

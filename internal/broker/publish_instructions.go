@@ -1,0 +1,282 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// instructed holds the instructions of a PUBLISH or will, which come as user properties or as a topic form. The reader owns it until the
+// publish is submitted, and the apply goroutine from then on.
+type instructed struct {
+	replica.Instructions
+	texts       []string // each condition as the client wrote it
+	reply       bool     // the client wants the result on topic.Result
+	topic       string   // for the result
+	correlation []byte   // for the result
+	verdict     verdict
+}
+
+// These errors say why instructions are refused.
+var (
+	errFirstTopic = errors.New("want $foxmq/first/TOPIC, where TOPIC does not begin with $")
+	errFirstEmpty = errors.New("$foxmq/first/ needs a payload: an empty message is not retained, so all would win")
+	errCondition  = errors.New("want absent [TOPIC], VERSION [TOPIC], mine [TOPIC] or claim TOKEN NAME")
+	errConditions = fmt.Errorf("a message may have at most %d conditions", replica.MaxConditions)
+	errNotStored  = errors.New("a condition without a topic needs a message that is retained, or all would win")
+	errOnce       = fmt.Errorf("%s: want one ID of 1 to %d bytes", replica.OnceProperty, replica.MaxOnce)
+	errWill       = fmt.Errorf("a will cannot have %s or %s", replica.OnceProperty, replica.ReplyProperty)
+)
+
+// mayInstruct is a quick test. If it returns false, a message has no instructions.
+func mayInstruct(name string, properties []byte) bool {
+	return topic.IsForm(name) || replica.MayInstruct(properties)
+}
+
+// readInstructions takes the instructions out of a message, and replaces a topic form by the topic that it names. It returns nil if there
+// are none. With an error it still returns what is needed to answer the client.
+func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
+	in := &instructed{Instructions: replica.Instructions{Quiet: c.version != mqtt.V5}}
+	var found string // names one of the instructions
+	var err error
+	if topic.IsForm(m.Topic) {
+		found = m.Topic
+		err = in.readTopic(m)
+	}
+	rest := mqtt.CutUserProperties(m.Properties, func(name, value string) bool {
+		if !replica.IsInstruction(name) {
+			return false
+		}
+		if bad := in.readProperty(name, value); err == nil {
+			err = bad
+		}
+		found = name
+		return true
+	})
+	switch {
+	case found == "":
+		return nil, nil
+	case !c.broker.hasShares():
+		return &instructed{}, needsLevel(found)
+	case in.reply:
+		f, _ := mqtt.ParseForward(rest) // the packet decoder has checked the properties
+		in.topic, in.correlation = m.Topic, slices.Clone(f.CorrelationData)
+	}
+	m.Properties = rest
+	return in, err
+}
+
+// readTopic reads a topic form.
+func (in *instructed) readTopic(m *replica.Message) error {
+	name, first := strings.CutPrefix(m.Topic, topic.FirstPrefix)
+	switch {
+	case !first:
+		return errors.New("this topic form is not supported")
+	case name == "" || name[0] == '$':
+		return errFirstTopic
+	case len(m.Payload) == 0:
+		return errFirstEmpty
+	}
+	m.Topic, m.Retain = name, true
+	return in.readProperty(replica.IfProperty, "absent")
+}
+
+// readProperty reads a user property that is an instruction.
+func (in *instructed) readProperty(name, value string) error {
+	switch name {
+	case replica.IfProperty:
+		if len(in.If) == replica.MaxConditions {
+			return errConditions
+		}
+		c, err := parseCondition(value)
+		if err != nil {
+			return fmt.Errorf("%s %.200q: %w", name, value, err)
+		}
+		in.If, in.texts = append(in.If, c), append(in.texts, value)
+	case replica.OnceProperty:
+		if in.Once != "" || value == "" || len(value) > replica.MaxOnce {
+			return errOnce
+		}
+		in.Once = value
+	case replica.ReplyProperty:
+		if value != "1" {
+			return fmt.Errorf("%s: want 1", name)
+		}
+		in.reply = true
+	default:
+		return fmt.Errorf("%s is not supported", name)
+	}
+	return nil
+}
+
+// parseCondition parses the value of replica.IfProperty. The topic is all that follows the separating space, and may have spaces itself.
+func parseCondition(text string) (c replica.Condition, err error) {
+	word, name, named := strings.Cut(text, " ")
+	switch word {
+	case "absent":
+		c.Kind = replica.IfAbsent
+	case "mine":
+		c.Kind = replica.IfMine
+	case "claim":
+		word, name, _ = strings.Cut(name, " ")
+		c.Kind, named = replica.IfClaim, true
+		c.Token, err = strconv.ParseUint(word, 10, 64)
+	default:
+		version, ok := history.ParseMessageID(word)
+		if !ok {
+			return c, errCondition
+		}
+		c.Kind, c.Index, c.Number = replica.IfVersion, version.Index, version.Number
+	}
+	if err != nil || named && !topic.ValidName(name) {
+		return c, errCondition
+	}
+	c.Topic = name
+	return c, nil
+}
+
+// neverRetained reports whether the cluster retains no message on the topic, although a subscriber may get one with the RETAIN flag.
+func neverRetained(name string) bool {
+	return topic.IsSystem(name) || isReserved(name) || topic.IsNotice(name) || topic.IsForm(name)
+}
+
+// permit checks that the client may subscribe to the topic of each condition, since a failed condition tells what is retained there. The
+// subscribe hook may refuse or rewrite these topics. The argument own is the message's topic before the publish hook.
+func (in *instructed) permit(c *client, own string) (mqtt.ReasonCode, error) {
+	for i := range in.If {
+		cond := &in.If[i]
+		prefix, name := "", cond.Topic
+		switch {
+		case cond.Kind == replica.IfClaim && c.readQoS(topic.ClaimPrefix+name) >= 0:
+			prefix = topic.ClaimPrefix
+		case cond.Kind == replica.IfClaim:
+			prefix = topic.HolderPrefix
+		case name == "":
+			name = own
+		}
+		if !c.broker.topicWithinLimits(prefix + name) {
+			return in.refusal(mqtt.TopicNameInvalid, i, "its topic is too long or has too many levels"), nil
+		}
+		qos := c.readQoS(prefix + name)
+		if qos < 0 {
+			return in.refusal(mqtt.NotAuthorized, i, "a condition needs the right to subscribe to its topic"), nil
+		}
+		s := mqtt.Subscription{Filter: prefix + name, QoS: byte(qos)}
+		err := c.callSubscribeHook(&s)
+		if errors.Is(err, errHook) {
+			return 0, err
+		}
+		name, kept := strings.CutPrefix(s.Filter, prefix)
+		if err != nil || !kept || !topic.ValidName(name) {
+			return in.refusal(mqtt.NotAuthorized, i, "a hook refuses a subscription to its topic"), nil
+		}
+		if prefix == "" && neverRetained(name) {
+			return in.refusal(mqtt.ImplementationSpecificError, i, "nothing is ever retained on its topic"), nil
+		}
+		if cond.Topic != "" {
+			cond.Topic = name
+		}
+	}
+	return mqtt.Success, nil
+}
+
+// readQoS returns the lowest QoS at which the client may subscribe to a topic, or -1.
+func (c *client) readQoS(name string) int {
+	return slices.IndexFunc([]byte{0, 1, 2}, func(qos byte) bool {
+		return c.decide(users.Question{Subscribe: true, Topic: name, QoS: qos, Plain: !topic.IsNotice(name)}).May
+	})
+}
+
+// refusal records why the condition at an index is refused, and returns the code.
+func (in *instructed) refusal(code mqtt.ReasonCode, index int, why string) mqtt.ReasonCode {
+	in.verdict.reason = fmt.Sprintf("%s %.200q: %s", replica.IfProperty, in.texts[index], why)
+	return code
+}
+
+// check checks the instructions against the message as it will be submitted, after the publish hook. The argument own is the message's
+// topic before that hook. It returns the code that refuses the message or Success, or an error that must end the connection.
+func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.ReasonCode, error) {
+	if (!m.Retain || m.Direct) && slices.ContainsFunc(in.If, func(c replica.Condition) bool { return c.Topic == "" }) {
+		in.verdict.reason = errNotStored.Error()
+		return mqtt.ImplementationSpecificError, nil
+	}
+	return in.permit(c, own)
+}
+
+// instructions returns the part for the state machine. It returns nil if in is nil.
+func (in *instructed) instructions() *replica.Instructions {
+	if in == nil {
+		return nil
+	}
+	return &in.Instructions
+}
+
+// readInstructions takes the instructions out of a PUBLISH. If there are any, they travel with the token from now on.
+func (u *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) error {
+	m := replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: p.Forward, Retain: p.Retain}
+	in, err := u.client.readInstructions(&m)
+	if in != nil {
+		p.Topic, p.Forward, p.Retain = m.Topic, m.Properties, m.Retain
+		u.tracked(token).instructed = in
+	}
+	return err
+}
+
+// instructedBy returns the instructions of the publish that a token belongs to, or nil.
+func instructedBy(token replica.Token) *instructed {
+	if f, ok := token.Owner.(*trackedPublish); ok {
+		return f.instructed
+	}
+	return nil
+}
+
+// readWill takes the instructions out of the client's will.
+func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
+	if !mayInstruct(m.Topic, m.Properties) {
+		return nil, nil
+	}
+	in, err := h.client.readInstructions(m)
+	if in != nil && (in.Once != "" || in.reply) {
+		err = errWill
+	}
+	if err != nil {
+		return nil, willRefusal{&mqtt.Error{Code: mqtt.ImplementationSpecificError, Detail: err.Error()}}
+	}
+	return in, nil
+}
+
+// checkWill checks the instructions of a will as check does, and returns the error that refuses the CONNECT.
+func (in *instructed) checkWill(c *client, m *replica.Message, own string) error {
+	if in == nil {
+		return nil
+	}
+	code, err := in.check(c, m, own)
+	if code.Failed() {
+		return willRefusal{&mqtt.Error{Code: code, Detail: in.verdict.reason}}
+	}
+	return err
+}
+
+// willRefusal refuses a CONNECT because of the instructions of its will. CONNACK has the detail as its reason string.
+type willRefusal struct{ refusal *mqtt.Error }
+
+func (e willRefusal) Error() string { return e.refusal.Error() }
+func (e willRefusal) Unwrap() error { return benignError(e) }
+
+// stillRetained reports whether a message is retained on a topic. A program may have left one on a topic of notices before that was
+// reserved, and must be able to delete it.
+func (c *client) stillRetained(name string) (found bool) {
+	c.source.Pause()
+	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		m.Retained(name, "", func(replica.Retained) bool { found = true; return false })
+	})
+	return found
+}

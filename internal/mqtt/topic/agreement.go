@@ -1,0 +1,29 @@
+package topic
+
+import "strings"
+
+// Prefixes of topic forms. A form puts an instruction into the topic of a PUBLISH, for clients that cannot send properties.
+const (
+	FirstPrefix = ProgramPrefix + "first/" // $foxmq/first/TOPIC retains the message on TOPIC if nothing is retained there
+	DelayPrefix = ProgramPrefix + "delay/" // $foxmq/delay/SECONDS/TOPIC publishes the message on TOPIC later
+)
+
+// Topics and prefixes of notices. A notice is a message from the cluster to one connection.
+const (
+	Result         = ProgramPrefix + "result"
+	Snapshot       = ProgramPrefix + "snapshot"
+	ClaimPrefix    = ProgramPrefix + "claim/"
+	HolderPrefix   = ProgramPrefix + "holder/"
+	PresencePrefix = ProgramPrefix + "presence/"
+)
+
+// IsForm reports whether a name is a topic form.
+func IsForm(name string) bool {
+	return strings.HasPrefix(name, FirstPrefix) || strings.HasPrefix(name, DelayPrefix)
+}
+
+// IsNotice reports whether a name is that of a notice, or whether a filter asks for notices. A wider filter, such as $foxmq/#, does not.
+func IsNotice(s string) bool {
+	return strings.HasPrefix(s, ProgramPrefix) && (s == Result || s == Snapshot ||
+		strings.HasPrefix(s, ClaimPrefix) || strings.HasPrefix(s, HolderPrefix) || strings.HasPrefix(s, PresencePrefix))
+}

@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"math"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+// The running clock measures windows and delays that must leave out time in which the cluster could not order. The state machine cannot
+// tell an idle cluster from a stalled one. So while anything waits for this clock, it expects the next transaction within a beat, and nodes
+// submit a Tick if no other comes. A pause counts in full only if it is at most the beat plus beatSlack. While nothing waits, the clock
+// stands still.
+const (
+	// A beat is a fraction of the time to the next deadline. So a stall shortens a wait by little, and a distant deadline needs few ticks.
+	beatsToDeadline = 16
+	shortestBeat    = int64(100 * time.Millisecond)
+	longestBeat     = int64(10 * time.Second)
+	// beatSlack is how late a tick may be, because it takes time to order and clocks differ.
+	beatSlack = int64(300 * time.Millisecond)
+
+	noDeadline = math.MaxInt64
+)
+
+// runningClock is the state of the running clock.
+type runningClock struct {
+	recordState
+	now       int64 // ns
+	submitter int   // the member that submitted the last transaction, and so is probably up; not replicated
+}
+
+// nextDue returns the earliest deadline on the running clock, or noDeadline. It must depend on the replicated state alone.
+func (m *Machine) nextDue() int64 {
+	return m.once.due(m.running.now)
+}
+
+// beat returns the time within which the next transaction is expected. Ok is false if nothing waits for the running clock.
+func (m *Machine) beat() (beat int64, ok bool) {
+	due := m.nextDue()
+	if due == noDeadline {
+		return 0, false
+	}
+	left := max(0, due-m.running.now)
+	return min(left, max(shortestBeat, left/beatsToDeadline), longestBeat), true
+}
+
+// run advances the running clock by the consensus time that has passed since the last transaction.
+func (m *Machine) run(passed int64) {
+	if beat, ok := m.beat(); ok && passed > 0 {
+		m.running.now += min(passed, beat+beatSlack)
+		m.changes.touch(&m.running)
+	}
+}
+
+// Beat returns the time, in ns after Time, at which the running clock needs the next transaction, and the member that should submit it. Ok
+// is false if it needs none.
+func (m *Machine) Beat() (beat int64, node int, ok bool) {
+	beat, ok = m.beat()
+	return beat, m.running.submitter, ok
+}
+
+// consensusTimeOf returns the consensus time at which the running clock will show the given time, unless the cluster stalls.
+func (m *Machine) consensusTimeOf(at int64) int64 { return m.Time() + at - m.running.now }
+
+func (*runningClock) appendKey(dst []byte) []byte     { return append(dst, recordClock) }
+func (c *runningClock) appendValue(dst []byte) []byte { return appendNumbers(dst, uint64(c.now)) }
+
+func (l *loader) runningClock() record {
+	c := &l.machine.running
+	c.now = l.time()
+	l.check(l.machine.level >= level.Shares && c.now > 0, "running clock")
+	return c
+}

@@ -1,0 +1,154 @@
+package replica
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+)
+
+// The user properties of a PUBLISH or will that instruct the cluster. They are never forwarded.
+const (
+	IfProperty     = "foxmq-if"
+	OnceProperty   = "foxmq-once"
+	ReplyProperty  = "foxmq-reply"
+	DelayProperty  = "foxmq-delay"
+	AtProperty     = "foxmq-at"
+	TimerProperty  = "foxmq-timer"
+	CancelProperty = "foxmq-cancel"
+)
+
+var instructionNames = []string{IfProperty, OnceProperty, ReplyProperty, DelayProperty, AtProperty, TimerProperty, CancelProperty}
+
+// IsInstruction reports whether a user property with this name is an instruction.
+func IsInstruction(name string) bool { return slices.Contains(instructionNames, name) }
+
+// MayInstruct is a quick test of a message's properties. If it returns false, they have no instruction.
+func MayInstruct(properties []byte) bool {
+	return len(properties) > 0 && bytes.Contains(properties, []byte("foxmq-")) &&
+		slices.ContainsFunc(instructionNames, func(name string) bool { return bytes.Contains(properties, []byte(name)) })
+}
+
+// WithoutInstructions returns a message's properties without instructions.
+func WithoutInstructions(properties []byte) []byte {
+	if !MayInstruct(properties) || !mqtt.CheckForward(properties) {
+		return properties
+	}
+	return mqtt.CutUserProperties(properties, func(name, _ string) bool { return IsInstruction(name) })
+}
+
+// Instructions say under which conditions a message is published. They need level.Shares.
+type Instructions struct {
+	If   []Condition // unless all of them hold, the outcome is Unmet
+	Once string      // the outcome is Repeated if a message with this ID took effect within OnceWindow; "" for none, and for a will
+	// Quiet says that the client gets a successful acknowledgement even if the outcome is Unmet, because MQTT 3 has no other. The packet
+	// identifier then waits for its Release.
+	Quiet bool
+}
+
+// Answer is the result of a Publish with Instructions.
+type Answer struct {
+	// Position and Time are those of the message if it was Applied, and those of the first one if it was Repeated. If the outcome is Unmet,
+	// they are those of the retained message that the failed condition found. They are zero if there is no such message.
+	Position
+	Time   int64 // on the clock of Result.Time
+	Failed int   // if the outcome is Unmet, the index in Instructions.If of the first condition that does not hold
+}
+
+// follow publishes a message as its instructions say. It looks for a repetition first, since the conditions of a repetition would fail
+// against the first message.
+func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
+	in := p.Instructions
+	if res.Answer = m.firstAnswer(s, in.Once); res.Answer != nil {
+		return Repeated
+	}
+	if res.Answer = m.unmet(s, in.If, &p.Message); res.Answer != nil {
+		m.counts.ConditionsFailed++
+		return Unmet
+	}
+	if in.Once != "" && !m.mayRemember(s.account) {
+		return Full
+	}
+	answer := Answer{Position: m.position(), Time: m.time}
+	outcome := m.publishMessage(s, &p.Message, res)
+	if outcome != Applied {
+		return outcome
+	}
+	if res.Answer = &answer; in.Once != "" {
+		m.remember(&onceEntry{onceKey: onceKey{s.namespace(), in.Once}, first: answer, until: m.running.now + int64(OnceWindow)})
+	}
+	return Applied
+}
+
+// The flags of the encoding of Instructions.
+const (
+	instructionsQuiet = 1 << iota
+	instructionsOnce
+	instructionsIf
+	instructionsEnd
+)
+
+// Size returns an upper bound on the bytes that the instructions take, encoded or in memory. They may be nil.
+func (in *Instructions) Size() int {
+	if in == nil {
+		return 0
+	}
+	const fixed = 64
+	size := fixed + len(in.Once)
+	for i := range in.If {
+		size += fixed + len(in.If[i].Topic)
+	}
+	return size
+}
+
+// appendPrefix appends the instructions as the prefix of a Publish or Connect. It appends nothing if they are nil.
+func (in *Instructions) appendPrefix(dst []byte) []byte {
+	if in == nil {
+		return dst
+	}
+	dst = append(dst, kindInstructions, bit(in.Quiet, instructionsQuiet)|bit(in.Once != "", instructionsOnce)|bit(len(in.If) > 0, instructionsIf))
+	if in.Once != "" {
+		dst = appendString(dst, in.Once)
+	}
+	if len(in.If) > 0 {
+		dst = appendConditions(dst, in.If)
+	}
+	return dst
+}
+
+// instructions reads what appendPrefix wrote after the kind.
+func (d *decoder) instructions() *Instructions {
+	d.require(level.Shares)
+	flags := d.flags(instructionsEnd)
+	in := &Instructions{Quiet: flags&instructionsQuiet != 0}
+	if flags&instructionsOnce != 0 {
+		in.Once = d.onceID()
+	}
+	if flags&instructionsIf != 0 {
+		in.If = d.conditions()
+	}
+	return in
+}
+
+// instructed reads instructions and the command that they belong to.
+func (d *decoder) instructed() Command {
+	in := d.instructions()
+	switch kind := d.Byte(); kind {
+	case kindPublish, kindPublishOnce:
+		p := d.fields(kind).(*Publish)
+		p.Instructions = in
+		return p
+	case kindConnect:
+		c := d.connect()
+		if c.WillInstructions = in; !in.suitWill(c.Will) {
+			d.Fail("instructions of a will")
+		}
+		return c
+	}
+	d.Fail("instructions for a command without a message")
+	return nil
+}
+
+// suitWill reports whether a will, which may be nil, can have the instructions.
+func (in *Instructions) suitWill(will *Message) bool { return will != nil && in.Once == "" }

@@ -1,0 +1,135 @@
+package replica
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+const (
+	// OnceWindow is how long the ID of a message (Instructions.Once) is remembered, on the running clock.
+	OnceWindow = 2 * time.Minute
+	// MaxOnce is the maximum length of such an ID in bytes.
+	MaxOnce = 64
+
+	// forgetMost is how many IDs one transaction forgets at most.
+	forgetMost = 1024
+	// onceHorizon is the deadline that IDs report to the running clock. Nobody waits for an ID to be forgotten, so they only need the clock
+	// to run, and this lets it do so with a tick every two seconds.
+	onceHorizon = int64(2*time.Second) * beatsToDeadline
+)
+
+// onceIDs holds the IDs of the messages that took effect within OnceWindow.
+type onceIDs struct {
+	byKey map[onceKey]*onceEntry
+	queue container.FIFO[*onceEntry] // oldest first
+}
+
+type onceKey struct {
+	namespace
+	id string
+}
+
+// onceEntry is a remembered ID.
+type onceEntry struct {
+	recordState
+	onceKey
+	first Answer
+	until int64 // on the running clock
+}
+
+// firstAnswer returns the Answer that a session's namespace got for the ID, or nil if the ID is empty or not remembered.
+func (m *Machine) firstAnswer(s *session, id string) *Answer {
+	if id == "" {
+		return nil
+	}
+	if e := m.once.byKey[onceKey{s.namespace(), id}]; e != nil {
+		return new(e.first)
+	}
+	return nil
+}
+
+// FirstAnswer returns the Answer that a client would get if it repeated a message with the ID, or nil if the ID is not remembered.
+func (m *Machine) FirstAnswer(client, id string) *Answer {
+	if s := m.sessions.byClient[client]; s != nil {
+		return m.firstAnswer(s, id)
+	}
+	return nil
+}
+
+// mayRemember checks the limit and the account's share for one more ID.
+func (m *Machine) mayRemember(a *account) bool {
+	used := len(m.once.byKey)
+	ok := used < m.limits.OnceIDs && m.allows(m.exceeds(a, PoolOnceIDs, countPool(m.limits.OnceIDs, used), 1, 1))
+	m.counts.OnceRefused += uint64(oneIf(!ok))
+	return ok
+}
+
+func (m *Machine) remember(e *onceEntry) {
+	if m.once.byKey == nil {
+		m.once.byKey = map[onceKey]*onceEntry{}
+	}
+	m.once.byKey[e.onceKey] = e
+	m.once.queue.Push(e)
+	m.accounts.of(e.Holder).add(PoolOnceIDs, 1)
+	m.changes.touch(e)
+}
+
+// forgetOnce forgets the oldest IDs whose window has ended.
+func (m *Machine) forgetOnce() {
+	for left := forgetMost; left > 0 && m.once.overdue(m.running.now); left-- {
+		e := *m.once.queue.First()
+		m.once.queue.Pop()
+		if delete(m.once.byKey, e.onceKey); len(m.once.byKey) == 0 {
+			m.once.byKey = nil // a map never shrinks
+		}
+		a := m.accounts.of(e.Holder)
+		a.add(PoolOnceIDs, -1)
+		m.accounts.removeIfUnused(a)
+		m.changes.drop(e)
+	}
+}
+
+func (o *onceIDs) overdue(now int64) bool { return len(o.byKey) > 0 && (*o.queue.First()).until <= now }
+
+// due returns the deadline that the IDs report to the running clock.
+func (o *onceIDs) due(now int64) int64 {
+	switch {
+	case len(o.byKey) == 0:
+		return noDeadline
+	case o.overdue(now):
+		return now
+	}
+	return now + onceHorizon
+}
+
+func (d *decoder) onceID() string {
+	id := d.Block(MaxOnce)
+	if len(id) == 0 {
+		d.Fail("empty ID")
+	}
+	return string(id)
+}
+
+// appendKey appends the index of the message, so that Load reads the oldest ID first.
+func (e *onceEntry) appendKey(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, recordOnce), e.first.Index)
+}
+
+func (e *onceEntry) appendValue(dst []byte) []byte {
+	dst = appendNumbers(dst, e.first.Index, uint64(e.first.Gaps), uint64(e.first.Number), uint64(e.first.Time), uint64(e.until))
+	return appendString(e.append(dst), e.id)
+}
+
+func (l *loader) once() record {
+	d, m := &l.decoder, l.machine
+	e := &onceEntry{first: Answer{Position: Position{l.pastIndex(), l.time(), d.uint32()}, Time: l.time()}, until: l.time()}
+	e.onceKey = onceKey{l.namespace(), d.onceID()}
+	if !l.check(m.level >= level.Shares && m.once.byKey[e.onceKey] == nil && len(m.once.byKey) < m.limits.OnceIDs, "unexpected ID") {
+		return nil
+	}
+	m.remember(e)
+	return e
+}
