@@ -73,6 +73,8 @@ type client struct {
 	isWorker        atomic.Bool // the client has received jobs from a work queue
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
 
+	unorderedSnapshots atomic.Int32 // size of the local snapshots that wait to be ordered
+
 	received, sent traffic
 	dropped        atomic.Uint64 // messages that were dropped because the client's queue was full
 

@@ -48,6 +48,7 @@ type routes struct {
 	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; they are not in subscriptions
+	snapshots     int32                   // chunks of snapshots that wait for their markers; meanwhile no message may be left out
 	readsHistory  bool                    // a historyReader is running
 	hit           hit
 	woken         bool // the client is in dispatcher.woken
@@ -234,7 +235,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 	var positioned []byte // the message's properties with its position added
 	for _, c := range d.hits {
 		h := &c.routes.hit
-		if h.gotEarly {
+		if h.gotEarly && c.routes.snapshots == 0 { // a snapshot needs the message in its place
 			continue
 		}
 		var properties []byte

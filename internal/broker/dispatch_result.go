@@ -85,14 +85,15 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 // UNSUBACK after the last chunk. The effects that follow the Subscribed effect are the retained messages for the chunk's subscriptions.
 func (q *request) applied(d *dispatcher, r *replica.Result) {
 	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
+	chunk, paused := q.undecided, indexOf(r.Effects, replica.Paused) >= 0
 	if decided < 0 {
 		d.effects(r, r.Effects)
 	} else {
 		d.effects(r, r.Effects[:decided])
 		codes := r.Effects[decided].Codes
+		q.beginSnapshots()
 		q.decided(codes)
 		d.replay, d.lazy = true, q.lazyReplay(codes, r.Index)
-		paused := indexOf(r.Effects, replica.Paused) >= 0
 		if paused {
 			d.lazy = nil
 		}
@@ -113,6 +114,9 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 	if d.skipped {
 		q.client.outbox.push(new(d.lazy.mark()))
 		d.wakeLater(q.client)
+	}
+	if decided >= 0 {
+		d.awaitReplay(q, chunk[:len(chunk)-len(q.undecided)], paused)
 	}
 	d.replay, d.lazy, d.skipped = false, nil, false
 }

@@ -60,7 +60,7 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 		e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
 	}
 	o.mu.Unlock()
-	if verdict == session.Dropped && (c.gapless.Load() || e.Message.isNotice()) {
+	if verdict == session.Dropped && (c.gapless.Load() || e.Message.isNotice() || c.routes.snapshots > 0) {
 		verdict = session.Overflow
 	}
 	switch verdict {
@@ -99,6 +99,9 @@ func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	// queued it for the client.
 	if withheld && (why != loss.ReadDenied || e.Numbered) {
 		o.client.recordLostEntry(why, e)
+	}
+	if withheld && why == loss.TooLarge && o.client.routes.snapshots > 0 {
+		o.client.close(mqtt.PacketTooLarge)
 	}
 	return !withheld
 }

@@ -19,7 +19,7 @@ import (
 type publisher struct {
 	client     *client
 	unapplied  atomic.Int64   // publishes that are submitted or wait to be, and have no result yet
-	caughtUp   pace.Signal    // raised when unapplied falls to 0
+	caughtUp   pace.Signal    // raised when unapplied falls to 0, and when a snapshot is ordered
 	unreleased *unreleasedIDs // nil unless a resumed session awaits PUBRELs; set before the client is admitted
 
 	aliases        []string        // topics by alias minus 1; "" if the alias is not defined

@@ -104,22 +104,24 @@ func (c *client) onPubcomp(p *mqtt.Pubcomp) error {
 // onPubrec answers with PUBREL, unless the client has refused the message [MQTT-4.3.3-4]. In a persistent session, PUBREL is sent later,
 // when the PUBREC has been reported to the stream and ordered.
 func (c *client) onPubrec(p *mqtt.Pubrec) error {
-	var next session.Receipt
-	err := c.outbox.applyAck(func(s *session.Session[outgoing]) (err error) {
+	if err := c.outbox.awaitControl(); err != nil {
+		return err
+	}
+	err := c.outbox.applyAck(func(s *session.Session[outgoing]) error {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
-		if next, err = s.PubRec(p.PacketID, p.Code.Failed()); err == nil && p.Code.Failed() {
+		next, err := s.PubRec(p.PacketID, p.Code.Failed())
+		if err == nil && p.Code.Failed() {
 			c.recordLoss(loss.ClientRefused, 1)
+		}
+		if next == session.Release { // under the same lock, so that nothing behind a session.Fence overtakes it
+			c.outbox.control = (&mqtt.Pubrel{PacketID: p.PacketID}).Append(c.outbox.control, c.version)
 		}
 		return err
 	})
-	switch {
-	case errors.Is(err, session.ErrUnknownID):
+	if errors.Is(err, session.ErrUnknownID) {
 		return c.reply(&mqtt.Pubrel{PacketID: p.PacketID, Code: mqtt.PacketIdentifierNotFound})
-	case err == nil && next == session.Release:
-		return c.reply(&mqtt.Pubrel{PacketID: p.PacketID})
-	default:
-		return err
 	}
+	return err
 }
 
 // onPubrel answers with PUBCOMP: at once for a local session, and for a persistent one after the cluster has ordered the PUBREL as a

@@ -31,6 +31,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	}
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Subscriptions)), order: wantsOrder(p)}
 	q.queues = c.broker.hasQueues()
+	q.noteFilters(p)
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
 		code, err := q.check(p, s)
@@ -43,6 +44,9 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		q.codes[i] = code
 	}
 	q.wantHistory(p)
+	if err := q.wantSnapshots(p); err != nil {
+		return err
+	}
 	for i, code := range q.codes {
 		if s := &p.Subscriptions[i]; code < 0x80 && q.classify(i, s.Filter) {
 			q.wantSystem(i, s, p.SubscriptionID)
@@ -54,14 +58,14 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 			return err
 		}
 	}
-	if len(q.local) > 0 {
+	if len(q.local) > 0 && q.snapshots == nil {
 		if err := c.publisher.awaitAll(); err != nil {
 			return err
 		}
 	}
 	return c.perform(q, requestSteps{
 		filter: func(i int) string { return p.Subscriptions[i].Filter },
-		local:  func(indexes []int, m *replica.Machine) { c.broker.subscribe(q, p, indexes, m.Index()) },
+		local:  func(indexes []int, index uint64) { c.broker.subscribe(q, p, indexes, index) },
 		replicated: func(indexes []int) replica.Command {
 			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from}
 			for _, i := range indexes {
@@ -184,7 +188,7 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	}
 	return c.perform(q, requestSteps{
 		filter: func(i int) string { return p.Filters[i] },
-		local:  func(indexes []int, _ *replica.Machine) { c.broker.unsubscribe(q, p, indexes) },
+		local:  func(indexes []int, _ uint64) { c.broker.unsubscribe(q, p, indexes) },
 		replicated: func(indexes []int) replica.Command {
 			cmd := &replica.Unsubscribe{Connection: c.number}
 			for _, i := range indexes {

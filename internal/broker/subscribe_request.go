@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -20,6 +22,7 @@ type request struct {
 	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
 	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
+	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them; otherwise nil
 	explanation   explanation
 	system        []systemRequest
 	replays       []*replay             // the retained messages to send for the current chunk
@@ -87,8 +90,16 @@ func isShared(filter string) bool {
 // requestSteps has the steps in which SUBSCRIBE and UNSUBSCRIBE differ. The functions take indexes of filters in the packet.
 type requestSteps struct {
 	filter     func(index int) string
-	local      func(indexes []int, m *replica.Machine)   // changes local subscriptions, on the apply goroutine
+	local      func(indexes []int, index uint64)         // changes local subscriptions, on the apply goroutine
 	replicated func(indexes []int) (cmd replica.Command) // builds the command for replicated subscriptions
+}
+
+// size returns how many bytes a chunk of filters counts while it waits.
+func (w *requestSteps) size(indexes []int) (size int) {
+	for _, index := range indexes {
+		size += len(w.filter(index)) + entryOverhead
+	}
+	return size
 }
 
 // perform changes the local subscriptions, each chunk in one call on the apply goroutine, and submits the replicated ones.
@@ -101,9 +112,15 @@ func (c *client) perform(q *request, w requestSteps) error {
 		return nil
 	}
 	c.source.Pause()
+	if q.snapshots != nil {
+		return cmp.Or(c.orderLocal(q, w), c.submitReplicated(q, w))
+	}
 	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
+		if err := c.awaitSnapshots(0); err != nil { // requests take effect in the order of their packets
+			return err
+		}
 		err := c.broker.config.State.Do(func(m *replica.Machine) {
-			w.local(left[0], m)
+			w.local(left[0], m.Index())
 			c.broker.localDone(q, len(left) == 1)
 		})
 		if err != nil {
@@ -117,11 +134,7 @@ func (c *client) submitReplicated(q *request, w requestSteps) error {
 	rest := filterChunks(q.ordered, w.filter)
 	q.undecided, q.unapplied = q.ordered, len(rest)
 	for _, indexes := range rest {
-		size := 0
-		for _, index := range indexes {
-			size += len(w.filter(index)) + entryOverhead
-		}
-		if err := c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, size); err != nil {
+		if err := c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, w.size(indexes)); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,8 @@ type replay struct {
 
 	persistent bool // the session is persistent, so the state machine sends the messages above QoS 0
 	paused     bool // the state machine sends all the messages, in batches; see pausedMark
+
+	end *replayEnd // if set, the placeholder stands for that instead of a replay
 }
 
 type replayed struct {
@@ -51,6 +53,10 @@ func (o *outbox) continueReplay(r *replay) error {
 	}
 	c := o.client
 	return c.broker.config.State.Do(func(m *replica.Machine) {
+		if r.end != nil {
+			r.end.reached(&c.broker.dispatcher, c, m)
+			return
+		}
 		if refused := o.prependRetained(c.broker.fetch(c, r, m)); refused != nil {
 			c.recordLostEntry(loss.ClientSlow, refused)
 			c.closeSlow(mqtt.QuotaExceeded)

@@ -93,6 +93,11 @@ type Entry[M any] struct {
 	Mark bool
 }
 
+// Fence returns a placeholder that blocks the queue until PUBREL is sent for every earlier message at QoS 2.
+func Fence[M any](message M, size int) Entry[M] {
+	return Entry[M]{Message: message, Size: size, QoS: 2, Mark: true}
+}
+
 // MaxExtra limits the entries that are Free and not Numbered. It is twice the number of old messages that one command of the state machine
 // may send.
 const MaxExtra = 1 << 17
@@ -183,7 +188,7 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 	head := s.head()
 	sending.Entry, sending.PacketID, sending.Expired = *head, 0, head.expired(now)
 	switch {
-	case head.QoS == 0:
+	case head.QoS == 0 || head.Mark:
 	case !head.unsendable(now):
 		sending.PacketID = s.out.open(head.Number, head.Numbered, begin(head))
 		if head.Numbered {
@@ -208,6 +213,9 @@ func (s *Session[M]) Ready(now int64) bool {
 	head := s.head()
 	if head == nil || head.unsendable(now) {
 		return head != nil
+	}
+	if head.Mark && head.QoS == 2 {
+		return s.out.skipped == 0 && s.out.released()
 	}
 	if head.Received { // PUBREL is not limited by the receive maximum [MQTT-3.3.4-10]
 		return s.out.skipped == 0 && s.out.covers(head.Number)

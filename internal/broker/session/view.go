@@ -17,7 +17,12 @@ func (s *Session[M]) Unconfirmed() (count int) {
 }
 
 // Queue returns the messages in the queue, oldest first.
-func (s *Session[M]) Queue() iter.Seq[*Entry[M]] {
+func (s *Session[M]) Queue() iter.Seq[*Entry[M]] { return s.entries(false) }
+
+// Marks returns the placeholders in the queue, oldest first.
+func (s *Session[M]) Marks() iter.Seq[*Entry[M]] { return s.entries(true) }
+
+func (s *Session[M]) entries(marks bool) iter.Seq[*Entry[M]] {
 	return func(yield func(*Entry[M]) bool) {
 		for i := range len(s.front) + s.queue.Len() {
 			var e *Entry[M]
@@ -26,7 +31,7 @@ func (s *Session[M]) Queue() iter.Seq[*Entry[M]] {
 			} else {
 				e = s.queue.At(i - len(s.front))
 			}
-			if !e.Mark && !yield(e) {
+			if e.Mark == marks && !yield(e) {
 				return
 			}
 		}

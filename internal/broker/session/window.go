@@ -1,6 +1,9 @@
 package session
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 // Errors about acknowledgements.
 var (
@@ -54,6 +57,19 @@ func (w *window) full(number uint64) bool {
 
 // covers reports whether a message with this delivery number can get a unique packet identifier now.
 func (w *window) covers(number uint64) bool { return !w.persistent || w.flights.covers(number) }
+
+// released reports whether no message at QoS 2 waits for its PUBREL to be sent.
+func (w *window) released() bool {
+	if w.used == 0 {
+		return true
+	}
+	for i := range w.flights.list.Len() {
+		if state := w.flights.list.At(i).state; state == awaitsRec || state == awaitsOrder {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(w.cells.taken, func(c cell) bool { return c.state == awaitsRec })
+}
 
 // open assigns a packet identifier to a message. The window must not be full.
 func (w *window) open(number uint64, numbered bool, state progress) (id uint16) {

@@ -1,0 +1,202 @@
+package broker
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// A snapshot is a subscription whose client learns when it has all retained messages: a notice on topic.Snapshot, the marker, follows them.
+// The subscription begins at the index of an ordered command, so the client sees every write that was acknowledged before its SUBSCRIBE.
+
+// snapshotProperty is the user property of SUBSCRIBE that asks for snapshots.
+const snapshotProperty = "foxmq-snapshot"
+
+// maxUnorderedSnapshots limits the size of a client's local snapshots that wait to be ordered, in bytes. Beyond it, the reader pauses.
+const maxUnorderedSnapshots = 64 << 10
+
+// These errors say why a subscription cannot be a snapshot.
+var (
+	errSnapshotShared  = errors.New("foxmq-snapshot is not for shared subscriptions, queues and $SYS topics")
+	errSnapshotHistory = errors.New("foxmq-snapshot is not for subscriptions that read the history")
+)
+
+// snapshot is a subscription that waits for its marker.
+type snapshot struct {
+	asked  string // the filter in the packet
+	filter string // the filter after the subscribe hook
+}
+
+// noteFilters remembers the filters of a SUBSCRIBE that may ask for snapshots, before a hook rewrites them.
+func (q *request) noteFilters(p *mqtt.Subscribe) {
+	if bytes.Contains(p.UserProperties, []byte(snapshotProperty)) {
+		for _, s := range p.Subscriptions {
+			q.snapshots = append(q.snapshots, snapshot{asked: s.Filter})
+		}
+	}
+}
+
+// wantSnapshots handles the snapshotProperty of a SUBSCRIBE. It may refuse subscriptions that were granted so far.
+func (q *request) wantSnapshots(p *mqtt.Subscribe) error {
+	if q.snapshots == nil || !q.switchedOn(p, snapshotProperty) {
+		q.snapshots = nil
+		return nil
+	}
+	reading, err := q.client.historyReading()
+	q.order = true
+	for i := range p.Subscriptions {
+		s := &p.Subscriptions[i]
+		s.RetainHandling, q.snapshots[i].filter = 0, s.Filter
+		switch {
+		case isShared(s.Filter) || q.joins(s.Filter) || topic.IsSystem(s.Filter):
+			q.refuse(i, errSnapshotShared)
+		case q.from != nil || reading.Find(s.Filter) >= 0:
+			q.refuse(i, errSnapshotHistory)
+		}
+	}
+	return err
+}
+
+// historyReading returns the client's subscriptions that still read the history.
+func (c *client) historyReading() (reading replica.Reading, err error) {
+	if !c.gapless.Load() {
+		return nil, nil
+	}
+	c.source.Pause()
+	err = c.broker.config.State.Do(func(m *replica.Machine) {
+		if reading = c.routes.reading; c.persistent {
+			reading, _ = m.Reading(c.id)
+		}
+	})
+	return reading, err
+}
+
+// orderedChunk makes a chunk of local subscriptions at the index of a Tick.
+type orderedChunk struct {
+	request *request
+	indexes []int
+	make    func(indexes []int, index uint64)
+	size    int32
+	last    bool
+}
+
+// orderLocal submits a Tick for each chunk of the request's local subscriptions. The reader does not wait for them.
+func (c *client) orderLocal(q *request, w requestSteps) error {
+	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
+		if err := c.awaitSnapshots(maxUnorderedSnapshots); err != nil {
+			return err
+		}
+		chunk := &orderedChunk{q, left[0], w.local, int32(w.size(left[0])), len(left) == 1}
+		c.unorderedSnapshots.Add(chunk.size)
+		if err := c.submitCommand(&replica.Tick{}, replica.Token{Owner: chunk}, int(chunk.size)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitSnapshots blocks the reader until the client's local snapshots that wait to be ordered take at most the given bytes.
+func (c *client) awaitSnapshots(bytes int32) error {
+	for c.unorderedSnapshots.Load() > bytes {
+		c.source.Pause()
+		select {
+		case <-c.ctx.Done():
+			return errClosing
+		case <-c.publisher.caughtUp:
+		}
+	}
+	return nil
+}
+
+func (o *orderedChunk) applied(d *dispatcher, r *replica.Result) {
+	d.effects(r, r.Effects)
+	c := o.request.client
+	if c.outbox.isConnected() { // otherwise its subscriptions may have been removed already, and these would stay for ever
+		o.request.beginSnapshots()
+		o.make(o.indexes, r.Index)
+		d.localDone(o.request, o.last)
+		d.awaitReplay(o.request, o.indexes, false)
+	}
+	c.unorderedSnapshots.Add(-o.size)
+	c.publisher.caughtUp.Raise()
+}
+
+// beginSnapshots is called before the retained messages of a chunk of subscriptions are queued. If these are snapshots, the connection is
+// closed from now on rather than a message left out, since the marker would be wrong.
+func (q *request) beginSnapshots() {
+	if q.snapshots != nil {
+		q.client.routes.snapshots++
+	}
+}
+
+// awaitReplay queues a placeholder behind the retained messages of a chunk of subscriptions, if these are snapshots. The argument paused
+// says that the state machine sends the messages in batches.
+func (d *dispatcher) awaitReplay(q *request, indexes []int, paused bool) {
+	if q.snapshots == nil {
+		return
+	}
+	end := &replayEnd{batched: paused}
+	for _, i := range indexes {
+		if !q.codes[i].Failed() {
+			end.snapshots = append(end.snapshots, q.snapshots[i])
+		}
+	}
+	end.queue(d, q.client)
+}
+
+// replayEnd is a placeholder in a client's queue. When the writer reaches it, the retained messages of its snapshots have been sent.
+type replayEnd struct {
+	snapshots []snapshot
+	batched   bool
+}
+
+func (end *replayEnd) queue(d *dispatcher, c *client) {
+	e := (&replay{end: end}).mark()
+	for _, s := range end.snapshots {
+		e.Size += len(s.asked) + len(s.filter) + entryOverhead
+	}
+	c.outbox.push(&e)
+	d.wakeLater(c)
+}
+
+// reached queues the markers. A replay leaves out the messages that were replaced after its subscription began. Their replacements are in
+// the queue by now, so the markers go to its back and name the present index.
+func (end *replayEnd) reached(d *dispatcher, c *client, m *replica.Machine) {
+	defer d.wakeAll()
+	if end.batched && c.outbox.hasReplay() { // a later SUBSCRIBE to the same filter may have taken over the remaining batches
+		end.queue(d, c)
+		return
+	}
+	c.routes.snapshots--
+	// Many libraries hand a message at QoS 2 to the application only when its PUBREL comes.
+	c.outbox.push(new(session.Fence(outgoing{extras: &entryExtras{}}, entryOverhead)))
+	for _, s := range end.snapshots {
+		if _, local := c.routes.subscriptions[s.filter]; local || m.Subscribed(c.id, s.filter) || topic.IsNotice(s.filter) {
+			d.tell(c, s.marker(position{index: m.Index(), time: m.Time()}))
+		}
+	}
+}
+
+// hasReplay reports whether retained messages remain to be fetched for the queue.
+func (o *outbox) hasReplay() (found bool) {
+	o.whileConnected(func() {
+		for e := range o.session.Marks() {
+			r := e.Message.extras.replay
+			found = found || r != nil && r.end == nil
+		}
+	})
+	return found
+}
+
+func (s *snapshot) marker(at position) *replica.Message {
+	payload, _ := json.Marshal(struct { // cannot fail for these types
+		Filter string `json:"filter"`
+		Index  uint64 `json:"index"`
+	}{s.asked, at.index})
+	return &replica.Message{Topic: topic.Snapshot, Payload: payload, Properties: at.properties(&replica.Message{})}
+}
