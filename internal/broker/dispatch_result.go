@@ -149,7 +149,7 @@ func indexOf(effects []replica.Effect, kind replica.Kind) int {
 // ownEffect returns the index of the first effect that the publish itself has caused. Earlier effects come from timers, such as
 // those of wills.
 func ownEffect(r *replica.Result) int {
-	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied; i-- {
+	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied && r.Timer == 0; i-- {
 		if kind := r.Effects[i].Kind; kind == replica.Deliver || kind == replica.Direct || kind == replica.Undeliverable {
 			return i
 		}
@@ -159,7 +159,7 @@ func ownEffect(r *replica.Result) int {
 
 // successCode returns the reason code for a publish that was applied or repeated.
 func successCode(r *replica.Result) mqtt.ReasonCode {
-	if own := withoutJobs(r.Effects); len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied {
+	if own := withoutJobs(r.Effects); len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied && r.Timer == 0 {
 		return mqtt.NoMatchingSubscribers
 	}
 	return mqtt.Success

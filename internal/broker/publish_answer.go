@@ -22,6 +22,7 @@ type verdict struct {
 	failed   string
 	reason   string
 	repeated bool
+	timer    replica.TimerChange
 }
 
 // decide sets the verdict from the state machine's result.
@@ -30,7 +31,7 @@ func (in *instructed) decide(r *replica.Result) {
 	v.code, v.at, v.repeated = codeOfOutcome(r.Outcome), positionOfAnswer(r.Answer), r.Outcome == replica.Repeated
 	switch r.Outcome {
 	case replica.Applied:
-		v.code = successCode(r)
+		v.code, v.timer = successCode(r), r.Timer
 	case replica.Unmet:
 		v.failed = in.texts[r.Answer.Failed]
 		v.reason = fmt.Sprintf("the condition %.200q does not hold", v.failed)
@@ -48,6 +49,9 @@ func (v *verdict) explanation() explanation {
 	var properties mqtt.UserProperties
 	if v.failed != "" {
 		properties = properties.Add(failedProperty, v.failed)
+	}
+	if cancelled := v.cancelled(); cancelled != nil {
+		properties = properties.Add(cancelledProperty, map[bool]string{false: "0", true: "1"}[*cancelled])
 	}
 	return explanation{v.reason, append(properties, v.at.properties(&replica.Message{})...)}
 }
@@ -89,16 +93,17 @@ func (d *dispatcher) answerInstructed(c *client, in *instructed, r *replica.Resu
 func (in *instructed) result() *replica.Message {
 	v := &in.verdict
 	result := struct {
-		OK       bool   `json:"ok"`
-		Code     byte   `json:"code"`
-		Topic    string `json:"topic"`
-		Version  string `json:"version,omitzero"`
-		Index    uint64 `json:"index,omitzero"`
-		Number   uint32 `json:"number,omitzero"`
-		Failed   string `json:"failed,omitzero"`
-		Reason   string `json:"reason,omitzero"`
-		Repeated bool   `json:"repeated,omitzero"`
-	}{!v.code.Failed(), byte(v.code), in.topic, "", v.at.index, v.at.number, v.failed, v.reason, v.repeated}
+		OK        bool   `json:"ok"`
+		Code      byte   `json:"code"`
+		Topic     string `json:"topic"`
+		Version   string `json:"version,omitzero"`
+		Index     uint64 `json:"index,omitzero"`
+		Number    uint32 `json:"number,omitzero"`
+		Failed    string `json:"failed,omitzero"`
+		Reason    string `json:"reason,omitzero"`
+		Repeated  bool   `json:"repeated,omitzero"`
+		Cancelled *bool  `json:"cancelled,omitzero"`
+	}{!v.code.Failed(), byte(v.code), in.topic, "", v.at.index, v.at.number, v.failed, v.reason, v.repeated, v.cancelled()}
 	if v.at.index > 0 {
 		result.Version = history.MessageID{Index: v.at.index, Number: v.at.number}.String()
 	}

@@ -20,6 +20,7 @@ type instructed struct {
 	replica.Instructions
 	texts       []string // each condition as the client wrote it
 	reply       bool     // the client wants the result on topic.Result
+	delayedBy   string   // the instruction that has set the delay, if any
 	topic       string   // for the result
 	correlation []byte   // for the result
 	verdict     verdict
@@ -47,6 +48,7 @@ func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 	in := &instructed{Instructions: replica.Instructions{Quiet: c.version != mqtt.V5}}
 	var found string // names one of the instructions
 	var err error
+	sent := m.Topic
 	if topic.IsForm(m.Topic) {
 		found = m.Topic
 		err = in.readTopic(m)
@@ -70,7 +72,9 @@ func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 		f, _ := mqtt.ParseForward(rest) // the packet decoder has checked the properties
 		in.topic, in.correlation = m.Topic, slices.Clone(f.CorrelationData)
 	}
-	m.Properties = rest
+	if m.Properties = rest; err == nil {
+		err = in.completeTimer(c, sent)
+	}
 	return in, err
 }
 
@@ -79,7 +83,7 @@ func (in *instructed) readTopic(m *replica.Message) error {
 	name, first := strings.CutPrefix(m.Topic, topic.FirstPrefix)
 	switch {
 	case !first:
-		return errors.New("this topic form is not supported")
+		return in.readDelayTopic(m)
 	case name == "" || name[0] == '$':
 		return errFirstTopic
 	case len(m.Payload) == 0:
@@ -112,7 +116,7 @@ func (in *instructed) readProperty(name, value string) error {
 		}
 		in.reply = true
 	default:
-		return fmt.Errorf("%s is not supported", name)
+		return in.readTimerProperty(name, value)
 	}
 	return nil
 }
@@ -246,6 +250,8 @@ func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
 	in, err := h.client.readInstructions(m)
 	if in != nil && (in.Once != "" || in.reply) {
 		err = errWill
+	} else if in != nil && in.delayedBy == replica.AtProperty {
+		err = errWillAt
 	}
 	if err != nil {
 		return nil, willRefusal{&mqtt.Error{Code: mqtt.ImplementationSpecificError, Detail: err.Error()}}

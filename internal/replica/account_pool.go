@@ -23,6 +23,8 @@ const (
 	PoolDirect // messages to one client ($to/), charged to their senders; they count towards PoolWaiting's limit
 	PoolDirectBytes
 	PoolOnceIDs
+	PoolTimers
+	PoolTimerBytes
 
 	Pools // the number of pools
 )
@@ -30,7 +32,7 @@ const (
 var poolNames = [Pools]string{
 	"connections", "sessions", "will_bytes", "subscription_bytes", "retained", "retained_bytes", "queues",
 	"waiting", "waiting_bytes", "direct", "direct_bytes",
-	"once_ids",
+	"once_ids", "timers", "timer_bytes",
 }
 
 // String returns the name that operators see.
@@ -41,7 +43,7 @@ func (l *Limits) Size(p Pool) int64 {
 	return int64([Pools]int{
 		l.Connections, l.Sessions, l.SessionBytes, l.SubscriptionBytes, l.Retained, l.RetainedBytes, l.WorkQueues,
 		l.Queued, l.QueuedBytes, l.Queued, l.QueuedBytes,
-		l.OnceIDs,
+		l.OnceIDs, l.Timers, l.TimerBytes,
 	}[p])
 }
 

@@ -107,11 +107,13 @@ type BanEntry struct {
 	Index  uint64 // index of the transaction that set the ban
 }
 
-// bans holds the active bans. The brokers enforce them, because the state machine knows neither users nor addresses.
+// bans holds the active bans. The brokers enforce them for connections, and the state machine for timers (ban_match.go).
 type bans struct {
 	changes  *changes
 	byTarget map[BanTarget]*ban
-	ending   container.Heap[*ban] // bans that expire, the earliest first
+	ending   container.Heap[*ban]  // bans that expire, the earliest first
+	networks map[netip.Prefix]bool // the banned addresses
+	aliases  map[string]bool       // the aliases of the banned users
 }
 
 // ban is a ban in the state.
@@ -140,6 +142,7 @@ func (s *bans) put(e *BanEntry) *ban {
 	if b == nil {
 		b = &ban{}
 		s.byTarget[e.BanTarget] = b
+		s.index(e.BanTarget, true)
 	} else if b.ends() {
 		s.ending.Remove(b.heapIndex)
 	}
@@ -156,6 +159,7 @@ func (s *bans) remove(b *ban) {
 		s.ending.Remove(b.heapIndex)
 	}
 	delete(s.byTarget, b.BanTarget)
+	s.index(b.BanTarget, false)
 	s.changes.drop(b)
 }
 

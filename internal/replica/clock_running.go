@@ -31,7 +31,10 @@ type runningClock struct {
 
 // nextDue returns the earliest deadline on the running clock, or noDeadline. It must depend on the replicated state alone.
 func (m *Machine) nextDue() int64 {
-	return m.once.due(m.running.now)
+	return min(
+		m.once.due(m.running.now),
+		m.timers.due(),
+	)
 }
 
 // beat returns the time within which the next transaction is expected. Ok is false if nothing waits for the running clock.
@@ -49,6 +52,9 @@ func (m *Machine) run(passed int64) {
 	if beat, ok := m.beat(); ok && passed > 0 {
 		m.running.now += min(passed, beat+beatSlack)
 		m.changes.touch(&m.running)
+		if passed > beat+beatSlack {
+			m.holdTimers()
+		}
 	}
 }
 

@@ -122,6 +122,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.resend()
 	case kindInstructions:
 		return d.instructed()
+	case kindCancelTimer:
+		return d.cancelTimer()
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:

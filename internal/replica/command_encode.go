@@ -34,6 +34,7 @@ const (
 	kindSetQuota
 	kindResend
 	kindInstructions // Instructions, followed by a Publish or a Connect
+	kindCancelTimer
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

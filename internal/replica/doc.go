@@ -11,6 +11,7 @@
 //	effect*, drops      the output: effects, and reports of dropped messages
 //	publish, position   finding the recipients of a message, and its position in the stream
 //	instructions        publishing under a condition (condition) or only once (once)
+//	timer*              delayed messages
 //	sender              the publisher of a stored message, and the scope of names that clients choose
 //	session*            connections, sessions and wills, with their subscriptions and queued deliveries
 //	retained*           retained messages, and sending them to new subscriptions
@@ -18,7 +19,7 @@
 //	work*               work queues ($queue/)
 //	history*            persistent sessions that read the history
 //	limits, account*    limits on the state, and each user's shares and quotas
-//	ban, keyvalue       bans, and values that operators store, such as users
+//	ban*, keyvalue      bans, and values that operators store, such as users
 //	bridge*             bridges to remote systems
 //	members*            members that join, leave or are declared dead
 //	clock*              consensus time and timers, and a clock that leaves out stalls

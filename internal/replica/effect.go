@@ -160,6 +160,7 @@ type Result struct {
 	Node    int    // the member that submitted the transaction
 	Header  Header // zero if it cannot be decoded
 	Outcome Outcome
+	Timer   TimerChange // if not 0, the transaction is a Publish that has no effects of its own
 	Effects []Effect
 	Drops   []loss.Drop // acknowledged messages that the transaction or its timers have dropped, in no particular order
 	Answer  *Answer     // for a Publish with Instructions that is Applied, Unmet, or Repeated because of its ID; otherwise nil

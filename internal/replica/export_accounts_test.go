@@ -55,6 +55,10 @@ func (m *Machine) Audit() error {
 	for key := range m.once.byKey {
 		add(key.Holder, PoolOnceIDs, 1)
 	}
+	for _, t := range m.timers.byID {
+		add(t.line.Holder, PoolTimers, 1)
+		add(t.line.Holder, PoolTimerBytes, t.size())
+	}
 	jobBytes := 0
 	for _, q := range m.work.byName {
 		add(q.account.Holder, PoolQueues, 1)

@@ -58,6 +58,10 @@ func (m *Machine) Digest() [sha256.Size]byte {
 	for i := range m.once.queue.Len() {
 		d.text(string((*m.once.queue.At(i)).appendValue(nil)))
 	}
+	d.text(string(m.timers.appendValue(nil)))
+	for _, id := range slices.Sorted(maps.Keys(m.timers.byID)) {
+		d.text(string(m.timers.byID[id].appendValue(nil)))
+	}
 	var quotas []string
 	for _, a := range m.accounts.byHolder {
 		if a.quota != nil {

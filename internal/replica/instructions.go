@@ -38,19 +38,21 @@ func WithoutInstructions(properties []byte) []byte {
 	return mqtt.CutUserProperties(properties, func(name, _ string) bool { return IsInstruction(name) })
 }
 
-// Instructions say under which conditions a message is published. They need level.Shares.
+// Instructions say under which conditions and when a message is published. They need level.Shares.
 type Instructions struct {
 	If   []Condition // unless all of them hold, the outcome is Unmet
 	Once string      // the outcome is Repeated if a message with this ID took effect within OnceWindow; "" for none, and for a will
 	// Quiet says that the client gets a successful acknowledgement even if the outcome is Unmet, because MQTT 3 has no other. The packet
 	// identifier then waits for its Release.
 	Quiet bool
+	Timer *Timer // if set, the message is not published now
 }
 
 // Answer is the result of a Publish with Instructions.
 type Answer struct {
 	// Position and Time are those of the message if it was Applied, and those of the first one if it was Repeated. If the outcome is Unmet,
-	// they are those of the retained message that the failed condition found. They are zero if there is no such message.
+	// they are those of the retained message that the failed condition found. They are zero if there is no such message. With a Timer, they are
+	// those at which the instruction was followed.
 	Position
 	Time   int64 // on the clock of Result.Time
 	Failed int   // if the outcome is Unmet, the index in Instructions.If of the first condition that does not hold
@@ -71,7 +73,12 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 		return Full
 	}
 	answer := Answer{Position: m.position(), Time: m.time}
-	outcome := m.publishMessage(s, &p.Message, res)
+	var outcome Outcome
+	if in.Timer == nil {
+		outcome = m.publishMessage(s, &p.Message, res)
+	} else {
+		outcome, res.Timer = m.followTimer(s, in.Timer, &p.Message)
+	}
 	if outcome != Applied {
 		return outcome
 	}
@@ -86,6 +93,7 @@ const (
 	instructionsQuiet = 1 << iota
 	instructionsOnce
 	instructionsIf
+	instructionsTimer
 	instructionsEnd
 )
 
@@ -95,7 +103,7 @@ func (in *Instructions) Size() int {
 		return 0
 	}
 	const fixed = 64
-	size := fixed + len(in.Once)
+	size := fixed + len(in.Once) + in.Timer.size()
 	for i := range in.If {
 		size += fixed + len(in.If[i].Topic)
 	}
@@ -107,12 +115,16 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 	if in == nil {
 		return dst
 	}
-	dst = append(dst, kindInstructions, bit(in.Quiet, instructionsQuiet)|bit(in.Once != "", instructionsOnce)|bit(len(in.If) > 0, instructionsIf))
+	dst = append(dst, kindInstructions, bit(in.Quiet, instructionsQuiet)|bit(in.Once != "", instructionsOnce)|bit(len(in.If) > 0, instructionsIf)|
+		bit(in.Timer != nil, instructionsTimer))
 	if in.Once != "" {
 		dst = appendString(dst, in.Once)
 	}
 	if len(in.If) > 0 {
 		dst = appendConditions(dst, in.If)
+	}
+	if in.Timer != nil {
+		dst = in.Timer.append(dst)
 	}
 	return dst
 }
@@ -127,6 +139,9 @@ func (d *decoder) instructions() *Instructions {
 	}
 	if flags&instructionsIf != 0 {
 		in.If = d.conditions()
+	}
+	if flags&instructionsTimer != 0 {
+		in.Timer = d.timer()
 	}
 	return in
 }

@@ -37,6 +37,9 @@ type Limits struct {
 
 	OnceIDs int // IDs of messages that are remembered for OnceWindow
 
+	Timers     int // number of delayed messages
+	TimerBytes int // their total size, including names, messageOverhead and timerOverhead
+
 	Entries    int
 	EntryBytes int // total size of the keys and values that operators store
 }
@@ -58,6 +61,8 @@ var DefaultLimits = Limits{
 	WorkQueues:           10_000,
 	Bans:                 10_000,
 	OnceIDs:              1 << 21,
+	Timers:               1 << 20,
+	TimerBytes:           1 << 30,
 	Entries:              1 << 20,
 	EntryBytes:           256 << 20,
 }
@@ -136,6 +141,12 @@ type Counts struct {
 	OnceRefused      uint64 `json:"once_refused"`      // messages refused because there was no room to remember their ID
 	ConditionsFailed uint64 `json:"conditions_failed"` // messages and wills that were not published because a condition did not hold
 
+	Timers          int    `json:"timers"`           // delayed messages that wait
+	TimerBytes      int    `json:"timer_bytes"`      // their size
+	TimersFired     uint64 `json:"timers_fired"`     // delayed messages that were published
+	TimersCancelled uint64 `json:"timers_cancelled"` // timers that a client or an operator has cancelled
+	TimersRefused   uint64 `json:"timers_refused"`   // timers refused because of Limits, a share or a quota
+
 	Applied  uint64 `json:"applied"`
 	Repeated uint64 `json:"repeated"`
 	Stale    uint64 `json:"stale"`
@@ -168,6 +179,7 @@ func (m *Machine) Counts() Counts {
 	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
 	c.Groups, c.WorkQueues = len(m.groups.byName), len(m.work.byName)
 	c.Bans, c.OnceIDs = len(m.bans.byTarget), len(m.once.byKey)
+	c.Timers, c.TimerBytes = len(m.timers.byID), m.timers.bytes
 	c.Entries, c.EntryBytes = len(m.keyValues.byKey), m.keyValues.bytes
 	return c
 }

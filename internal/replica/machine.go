@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"net/netip"
+
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica/loss"
@@ -23,6 +25,7 @@ type Machine struct {
 	bridges   bridges
 	keyValues keyValues
 	once      onceIDs
+	timers    timers
 	running   runningClock
 	tree      tree
 
@@ -60,7 +63,7 @@ func New(members int, limits Limits) *Machine {
 	m.accounts.byHolder = map[Holder]*account{}
 	m.groups = groups{changes: &m.changes, byName: map[string]*group{}}
 	m.retained = retained{changes: &m.changes, limits: limits, accounts: &m.accounts, replayed: map[version]*body{}}
-	m.bans = bans{changes: &m.changes, byTarget: map[BanTarget]*ban{}}
+	m.bans = bans{changes: &m.changes, byTarget: map[BanTarget]*ban{}, networks: map[netip.Prefix]bool{}, aliases: map[string]bool{}}
 	m.keyValues = keyValues{changes: &m.changes, byKey: map[string]*storedKeyValue{}}
 	m.bridges.byName = map[string]*bridge{}
 	m.work.byName = map[string]*workQueue{}
@@ -90,6 +93,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.forgetOnce()
 	m.expireBans(res)
 	m.runTimers(res)
+	if len(m.timers.next) > 0 {
+		m.fireTimers(res)
+	}
 	if len(m.work.expiring)+len(m.work.idle) > 0 {
 		m.expireWork()
 	}
@@ -192,6 +198,8 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 		return c.apply(m)
 	case *SetQuota:
 		return c.apply(m)
+	case *CancelTimer:
+		return m.cancelTimer(m.timers.byID[c.ID])
 	case *Suspect:
 		return m.suspect(c, res)
 	case *Approve:

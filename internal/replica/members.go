@@ -196,6 +196,10 @@ func (m *Machine) Resettle(members int) {
 		e.Node, b.BanEntry = 0, &e
 		m.changes.touch(b)
 	}
+	for _, t := range m.timers.byID {
+		t.node = 0
+		m.changes.touch(t)
+	}
 	for _, stored := range m.keyValues.byKey {
 		e := *stored.KeyValue
 		e.Node, stored.KeyValue = 0, &e

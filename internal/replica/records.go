@@ -35,6 +35,8 @@ import (
 //	quota         user                   the limits that an operator has set for the user (account_quota.go)
 //	clock         -                      the time on the running clock (clock_running.go)
 //	once          index                  the ID of the message at that index, and until when it is remembered (once.go)
+//	timers        -                      the last timer's ID, and the budget for publishing timers (timer_fire.go)
+//	timer         ID                     a delayed message, with its namespace, deadline, name and publisher (timer_encoding.go)
 //
 // From level 7 on, a retained message, a work queue and the body of a direct message begin with the user, operator or bridge that is
 // charged for them (account.go).
@@ -64,6 +66,8 @@ const (
 	recordQuota     = 50
 	recordClock     = 60
 	recordOnce      = 61
+	recordTimers    = 80
+	recordTimer     = 81
 )
 
 // The flags of a session's record.

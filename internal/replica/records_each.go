@@ -12,6 +12,10 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	for _, e := range m.once.byKey {
 		w.emit(e)
 	}
+	w.emit(&m.timers.timerState)
+	for _, t := range m.timers.byID {
+		w.emit(t)
+	}
 	for i := range m.members.nodes {
 		w.emit(m.members.nodes[i])
 		for _, p := range m.members.nodes[i].partial.pieces {

@@ -122,6 +122,8 @@ var recordReaders = [256]func(*loader) record{
 	recordQuota:        (*loader).quota,
 	recordClock:        (*loader).runningClock,
 	recordOnce:         (*loader).once,
+	recordTimers:       (*loader).timers,
+	recordTimer:        (*loader).timer,
 }
 
 // pastIndex reads the index of a transaction that was already applied.

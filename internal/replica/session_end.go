@@ -110,8 +110,7 @@ func (m *Machine) endSession(s *session, res *Result) {
 	m.chargeSession(s, -1)
 }
 
-// publishWill publishes the will, if there is one. If it cannot be retained because of a limit, it is still delivered,
-// because the client is gone and cannot be told.
+// publishWill publishes the will, if there is one, or follows its instructions.
 func (m *Machine) publishWill(s *session, res *Result) {
 	s.willAt.stop()
 	will, in := s.will, s.willInstructions
@@ -125,18 +124,28 @@ func (m *Machine) publishWill(s *session, res *Result) {
 		m.counts.ConditionsFailed++
 		return
 	}
-	if will.Direct {
-		if to, b := m.sendDirect(s, will, res); to != nil {
+	if in == nil || in.Timer == nil {
+		m.publishUnattended(s, will, in != nil, res)
+	} else if outcome, _ := m.followTimer(s, in.Timer, will); outcome != Applied {
+		m.lose(loss.TimerDropped, s.owner(), 1)
+	}
+}
+
+// publishUnattended publishes a will or a timer's message. If it cannot be retained because of a limit, it is still delivered, because the
+// client cannot be told. That does not hold for a message whose conditions have just been tested.
+func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, res *Result) {
+	if msg.Direct {
+		if to, b := m.sendDirect(s, msg, res); to != nil {
 			m.loseOverflow(to, b, 0)
 		}
 		return
 	}
-	if will.Retain && !m.retain(s, will) {
-		if m.lose(loss.RetainedFull, s.owner(), 1); in != nil {
+	if msg.Retain && !m.retain(s, msg) {
+		if m.lose(loss.RetainedFull, s.owner(), 1); conditional {
 			return // otherwise the next message with the same condition would win too
 		}
 	}
-	m.deliver(s, will, res)
+	m.deliver(s, msg, res)
 }
 
 // Disconnect closes a client's connection on any node. It is an operator's command. The outcome is Unknown if the

@@ -39,6 +39,7 @@ const (
 	ClientRefused
 	QueueRemoved
 	BridgeSkipped
+	TimerDropped
 )
 
 // Description explains a Reason to an operator.
@@ -160,6 +161,10 @@ var descriptions = [...]Description{
 	BridgeSkipped: {
 		Name: "bridge_skipped", AtMost: true, Cause: "An operator skipped a bridge's backlog, or removed the bridge.",
 		Remedy: "Let a bridge catch up before you remove it.",
+	},
+	TimerDropped: {
+		Name: "timer_dropped", Cause: "Delayed messages were dropped: their publisher was banned, or a delayed will found no room.",
+		Remedy: "Lift a ban before its client's timers are due, and cancel timers that are no longer needed.",
 	},
 }
 

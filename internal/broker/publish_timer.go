@@ -1,0 +1,117 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// cancelledProperty is the user property that answers foxmq-cancel: 1 if a timer was waiting, otherwise 0.
+const cancelledProperty = "foxmq-cancelled"
+
+// These errors say why the instructions for a timer are refused.
+var (
+	errDelayTopic   = errors.New("want $foxmq/delay/SECONDS/TOPIC, with a whole number of seconds")
+	errDelay        = errors.New("want a duration with a unit, such as 500ms, 90s or 1h30m")
+	errAt           = errors.New("want a time as in RFC 3339, such as 2026-01-02T15:04:05Z")
+	errLongDelay    = errors.New("a message may wait for ten years at most")
+	errTwoDelays    = errors.New("a message may have only one of foxmq-delay, foxmq-at and $foxmq/delay/")
+	errTimerName    = fmt.Errorf("want one foxmq-timer or one foxmq-cancel, with a name of 1 to %d bytes", replica.MaxTimerName)
+	errNoDelay      = errors.New("foxmq-timer needs foxmq-delay, foxmq-at or $foxmq/delay/")
+	errCancelDelay  = errors.New("foxmq-cancel cannot have a delay; foxmq-timer replaces a timer")
+	errFirstDelayed = errors.New("$foxmq/first/ cannot set or cancel a timer: nothing is retained at once, so all would win")
+	errWillAt       = errors.New("a will cannot have foxmq-at; use foxmq-delay")
+)
+
+// readDelayTopic reads the topic form that begins with topic.DelayPrefix.
+func (in *instructed) readDelayTopic(m *replica.Message) error {
+	number, name, _ := strings.Cut(strings.TrimPrefix(m.Topic, topic.DelayPrefix), "/")
+	seconds, err := strconv.ParseUint(number, 10, 32)
+	switch {
+	case errors.Is(err, strconv.ErrRange):
+		return errLongDelay
+	case err != nil || name == "":
+		return errDelayTopic
+	case strings.HasPrefix(name, topic.FirstPrefix):
+		return errFirstDelayed
+	case topic.IsForm(name):
+		return errTwoDelays
+	}
+	m.Topic = name
+	return in.setDelay(topic.DelayPrefix, time.Duration(seconds)*time.Second)
+}
+
+// readTimerProperty reads one of the user properties that set or cancel a timer.
+func (in *instructed) readTimerProperty(name, value string) error {
+	switch name {
+	case replica.DelayProperty:
+		delay, err := time.ParseDuration(value)
+		if err != nil || delay < 0 {
+			return fmt.Errorf("%s %.60q: %w", name, value, errDelay)
+		}
+		return in.setDelay(name, delay)
+	case replica.AtProperty:
+		at, err := time.Parse(time.RFC3339Nano, strings.ToUpper(value)) // RFC 3339 allows t and z
+		if err != nil {
+			return fmt.Errorf("%s %.60q: %w", name, value, errAt)
+		}
+		return in.setDelay(name, max(0, time.Until(at)))
+	}
+	t := in.timer()
+	if t.Name != "" || value == "" || len(value) > replica.MaxTimerName {
+		return errTimerName
+	}
+	t.Name, t.Cancel = value, name == replica.CancelProperty
+	return nil
+}
+
+// timer returns the instruction for a timer, and creates it if necessary.
+func (in *instructed) timer() *replica.Timer {
+	if in.Timer == nil {
+		in.Timer = &replica.Timer{}
+	}
+	return in.Timer
+}
+
+// setDelay records the delay that the named instruction asks for.
+func (in *instructed) setDelay(by string, delay time.Duration) error {
+	switch {
+	case in.delayedBy != "":
+		return errTwoDelays
+	case delay > replica.MaxDelay:
+		return errLongDelay
+	}
+	in.timer().Delay, in.delayedBy = delay, by
+	return nil
+}
+
+// completeTimer checks that the instructions for a timer fit together, and adds the client's address. The argument sent is the topic as the
+// client sent it.
+func (in *instructed) completeTimer(c *client, sent string) error {
+	switch t := in.Timer; {
+	case t == nil:
+	case strings.HasPrefix(sent, topic.FirstPrefix):
+		return errFirstDelayed
+	case t.Cancel && in.delayedBy != "":
+		return errCancelDelay
+	case t.Cancel:
+	case in.delayedBy == "":
+		return errNoDelay
+	default:
+		t.Address = c.address
+	}
+	return nil
+}
+
+// cancelled reports whether foxmq-cancel has found a waiting timer. It returns nil for other publishes.
+func (v *verdict) cancelled() *bool {
+	if v.timer != replica.TimerCancelled && v.timer != replica.TimerAbsent {
+		return nil
+	}
+	return new(v.timer == replica.TimerCancelled)
+}

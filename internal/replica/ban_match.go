@@ -1,0 +1,41 @@
+package replica
+
+import (
+	"net/netip"
+
+	"github.com/foxmq/foxmq/internal/util/logging"
+)
+
+// index adds a ban to the tables that matches needs (on is true), or removes it.
+func (s *bans) index(t BanTarget, on bool) {
+	switch {
+	case t.Kind == BanAddress:
+		include(s.networks, netip.MustParsePrefix(t.Value), on)
+	case t.Kind == BanUser && len(t.Value) >= logging.ShortestToken:
+		include(s.aliases, logging.Alias(t.Value), on)
+	}
+}
+
+func include[K comparable](set map[K]bool, key K, on bool) {
+	if set[key] = true; !on {
+		delete(set, key)
+	}
+}
+
+// matches reports whether the publisher of a timer is banned. Nodes replace a user name that may be secret by an alias, so either the ban
+// or the timer may have the alias where the other has the name.
+func (s *bans) matches(client, user string, from netip.Addr) bool {
+	switch {
+	case len(s.byTarget) == 0:
+		return false
+	case s.byTarget[BanTarget{BanClient, client}] != nil, s.byTarget[BanTarget{BanUser, user}] != nil, s.aliases[user],
+		len(user) >= logging.ShortestToken && s.byTarget[BanTarget{BanUser, logging.Alias(user)}] != nil:
+		return true
+	}
+	for bits := from.BitLen(); bits >= 0 && len(s.networks) > 0; bits-- {
+		if prefix, err := from.Prefix(bits); err == nil && s.networks[prefix] {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,205 @@
+package replica
+
+import (
+	"cmp"
+	"net/netip"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// A timer is a message that waits in the state until its deadline on the running clock (docs/decisions/0015-timers.md). This file stores
+// timers, timer_fire.go publishes them, and timer_encoding.go has their commands and records.
+
+const (
+	// MaxDelay is the longest time that a message may wait: ten years.
+	MaxDelay = 3653 * 24 * time.Hour
+	// MaxTimerName is the maximum length of a timer's name in bytes.
+	MaxTimerName = 256
+
+	// timerOverhead is the memory, in bytes, that a timer takes in addition to its name and the size of its message.
+	timerOverhead = 128
+)
+
+// Timer is the instruction to publish a message later, or to cancel such a message.
+type Timer struct {
+	Name    string // replaces the waiting timer of this name in the publisher's namespace; may be empty unless Cancel is set
+	Cancel  bool   // the named timer is removed, and the message is discarded; Delay and Address are zero
+	Delay   time.Duration
+	Address netip.Addr // of the publisher, for bans; zero if it has none
+}
+
+// TimerChange says what a Publish with a Timer has done.
+type TimerChange uint8
+
+// The changes. Zero means that the transaction has followed no Timer.
+const (
+	TimerSet       TimerChange = iota + 1
+	TimerCancelled             // a waiting timer was removed
+	TimerAbsent                // no timer of that name was waiting to be cancelled
+)
+
+// CancelTimer removes a timer of any user. It is an operator's command. The outcome is Unknown if no such timer waits.
+type CancelTimer struct {
+	ID uint64 // see TimerView
+}
+
+// timers holds the messages that wait for their deadlines.
+type timers struct {
+	timerState
+	byID   map[uint64]*delayed
+	byName map[timerKey]*delayed
+	lines  map[namespace]*timerLine
+	next   container.Heap[*timerLine]
+	bytes  int
+}
+
+// timerState is the record of what all timers share. Its times are on the running clock.
+type timerState struct {
+	recordState
+	lastID    uint64
+	heldUntil int64 // the end of the grace after the last stall
+	busyUntil int64 // the time up to which the budget for publishing is spent
+	behind    bool  // the budget ran out while a timer was due
+}
+
+type timerKey struct {
+	namespace
+	name string
+}
+
+// delayed is a timer in the state.
+type delayed struct {
+	recordState
+	line      *timerLine
+	id        uint64
+	name      string
+	at        int64 // the deadline
+	turn      int64 // when its line last had a turn, if timers were behind then; otherwise 0
+	node      int   // the member that submitted it
+	address   netip.Addr
+	message   *Message // has a Sender
+	heapIndex int      // in line.waiting
+}
+
+func (t *delayed) size() int { return t.message.size() + len(t.name) + timerOverhead }
+
+// Before implements container.Item.
+func (t *delayed) Before(other *delayed) bool {
+	return t.at < other.at || t.at == other.at && t.id < other.id
+}
+
+// Moved implements container.Item.
+func (t *delayed) Moved(index int) { t.heapIndex = index }
+
+// timerLine holds the timers of one namespace. A line in timers.next is never empty.
+type timerLine struct {
+	namespace
+	waiting   container.Heap[*delayed]
+	heapIndex int // in timers.next
+}
+
+// Before implements container.Item. A line that has just had a turn comes after the other lines that were due by then.
+func (l *timerLine) Before(other *timerLine) bool {
+	a, b := l.waiting[0], other.waiting[0]
+	if x, y := max(a.at, a.turn), max(b.at, b.turn); x != y {
+		return x < y
+	}
+	return a.Before(b)
+}
+
+// Moved implements container.Item.
+func (l *timerLine) Moved(index int) { l.heapIndex = index }
+
+// followTimer sets or cancels a timer for a session's message, or refuses that without any effect. A full queue does not
+// refuse a will.
+func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, TimerChange) {
+	all, space := &m.timers, s.namespace()
+	old := all.byName[timerKey{space, in.Name}]
+	switch {
+	case in.Cancel && m.cancelTimer(old) == Applied:
+		return Applied, TimerCancelled
+	case in.Cancel:
+		return Applied, TimerAbsent
+	case old == nil && s.connected && !msg.Direct && m.work.refusing.Len() > 0 && m.refuses(msg): // refusing a watchdog's refresh would fire it
+		return Refused, 0
+	}
+	t := &delayed{id: all.lastID + 1, name: in.Name, at: m.running.now + int64(in.Delay), node: s.conn.Node, address: in.Address, message: msg.Keep()}
+	if !m.roomForTimer(s.account, old, t) {
+		m.counts.TimersRefused++
+		return Full, 0
+	}
+	if old != nil {
+		m.removeTimer(old)
+	}
+	m.addTimer(space, t)
+	all.lastID, all.busyUntil = t.id, max(0, all.busyUntil-timerCost)
+	m.changes.touch(&all.timerState)
+	return Applied, TimerSet
+}
+
+// roomForTimer checks the limits and the account's share for a timer that replaces old, which may be nil.
+func (m *Machine) roomForTimer(a *account, old, t *delayed) bool {
+	all, count, bytes := &m.timers, 1, t.size()
+	if old != nil {
+		count, bytes = 0, bytes-old.size()
+	}
+	return len(all.byID)+count <= m.limits.Timers && all.bytes+bytes <= m.limits.TimerBytes && m.allows(cmp.Or(
+		m.exceeds(a, PoolTimers, countPool(m.limits.Timers, len(all.byID)), count, count),
+		m.exceeds(a, PoolTimerBytes, bytePool(m.limits.TimerBytes, all.bytes), bytes, bytes)))
+}
+
+// cancelTimer removes a timer. The outcome is Unknown if it is nil.
+func (m *Machine) cancelTimer(t *delayed) Outcome {
+	if t == nil {
+		return Unknown
+	}
+	m.removeTimer(t)
+	m.counts.TimersCancelled++
+	return Applied
+}
+
+func (m *Machine) addTimer(space namespace, t *delayed) {
+	all := &m.timers
+	if all.byID == nil {
+		all.byID, all.byName, all.lines = map[uint64]*delayed{}, map[timerKey]*delayed{}, map[namespace]*timerLine{}
+	}
+	if t.line = all.lines[space]; t.line == nil {
+		t.line = &timerLine{namespace: space}
+		all.lines[space] = t.line
+	} else {
+		all.next.Remove(t.line.heapIndex)
+	}
+	t.line.waiting.Push(t)
+	all.next.Push(t.line)
+	if all.byID[t.id] = t; t.name != "" {
+		all.byName[timerKey{space, t.name}] = t
+	}
+	m.chargeTimer(t, 1)
+	m.changes.touch(t)
+}
+
+func (m *Machine) removeTimer(t *delayed) {
+	all, line := &m.timers, t.line
+	all.next.Remove(line.heapIndex)
+	if line.waiting.Remove(t.heapIndex); len(line.waiting) > 0 {
+		line.waiting = shrunk(line.waiting)
+		all.next.Push(line)
+	} else {
+		delete(all.lines, line.namespace)
+	}
+	delete(all.byName, timerKey{line.namespace, t.name})
+	delete(all.byID, t.id)
+	m.chargeTimer(t, -1)
+	m.changes.drop(t)
+	t.message = nil // the record stays in memory until the next Flush
+}
+
+// chargeTimer counts a timer that is added (sign 1) or removed (sign -1).
+func (m *Machine) chargeTimer(t *delayed, sign int) {
+	a := m.accounts.of(t.line.Holder)
+	m.timers.bytes += sign * t.size()
+	a.add(PoolTimers, sign)
+	a.add(PoolTimerBytes, sign*t.size())
+	m.accounts.removeIfUnused(a)
+}

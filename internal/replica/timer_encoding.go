@@ -1,0 +1,91 @@
+package replica
+
+import (
+	"encoding/binary"
+	"net/netip"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+// size returns an upper bound on the bytes that the instruction takes, encoded or in memory. It may be nil.
+func (t *Timer) size() int {
+	if t == nil {
+		return 0
+	}
+	return timerOverhead + len(t.Name)
+}
+
+func (t *Timer) append(dst []byte) []byte {
+	if dst = appendString(append(dst, bit(t.Cancel, 1)), t.Name); t.Cancel {
+		return dst
+	}
+	return appendAddress(appendNumbers(dst, uint64(t.Delay)), t.Address)
+}
+
+func (d *decoder) timer() *Timer {
+	t := &Timer{Cancel: d.flags(2) != 0, Name: string(d.Block(MaxTimerName))}
+	if !t.Cancel {
+		t.Delay, t.Address = time.Duration(d.AtMost(uint64(MaxDelay))), d.address()
+	} else if t.Name == "" {
+		d.Fail("no timer to cancel")
+	}
+	return t
+}
+
+func appendAddress(dst []byte, a netip.Addr) []byte { return appendString(dst, string(a.AsSlice())) }
+
+func (d *decoder) address() netip.Addr {
+	b := d.Block(16)
+	a, ok := netip.AddrFromSlice(b)
+	if !ok && len(b) > 0 {
+		d.Fail("address")
+	}
+	return a
+}
+
+func (*CancelTimer) connection() uint64 { return 0 }
+
+// Append implements Command.
+func (c *CancelTimer) Append(dst []byte) []byte { return appendHead(dst, kindCancelTimer, c.ID) }
+
+func (d *decoder) cancelTimer() *CancelTimer {
+	d.require(level.Shares)
+	return &CancelTimer{ID: d.Uvarint()}
+}
+
+func (*timerState) appendKey(dst []byte) []byte { return append(dst, recordTimers) }
+
+func (s *timerState) appendValue(dst []byte) []byte {
+	return append(appendNumbers(dst, s.lastID, uint64(s.heldUntil), uint64(s.busyUntil)), bit(s.behind, 1))
+}
+
+func (l *loader) timers() record {
+	s := &l.machine.timers.timerState
+	s.lastID, s.heldUntil, s.busyUntil, s.behind = l.decoder.Uvarint(), l.time(), l.time(), l.decoder.flags(2) != 0
+	l.check(l.machine.level >= level.Shares && s.lastID > 0, "timers")
+	return s
+}
+
+func (t *delayed) appendKey(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, recordTimer), t.id)
+}
+
+func (t *delayed) appendValue(dst []byte) []byte {
+	dst = appendNumbers(t.line.append(dst), t.id, uint64(t.at), uint64(t.turn), uint64(t.node))
+	return t.message.append(appendAddress(appendString(dst, t.name), t.address))
+}
+
+func (l *loader) timer() record {
+	d, m := &l.decoder, l.machine
+	all, space := &m.timers, l.namespace()
+	t := &delayed{
+		id: d.Uvarint(), at: l.time(), turn: l.time(), node: l.node(), name: string(d.Block(MaxTimerName)), address: d.address(), message: l.message(),
+	}
+	l.check(t.id > 0 && t.id <= all.lastID && t.message.Sender != nil && all.byName[timerKey{space, t.name}] == nil, "unexpected timer")
+	if !l.check(len(all.byID) < m.limits.Timers && all.bytes+t.size() <= m.limits.TimerBytes, "too many timers") {
+		return nil
+	}
+	m.addTimer(space, t)
+	return t
+}

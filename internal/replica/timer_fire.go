@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/foxmq/foxmq/internal/replica/loss"
+)
+
+// After a stall no timer fires for stallGrace, so that a watchdog's refresh that has waited is ordered first. Repeated stalls hold a timer
+// for at most longestHold past its deadline, or a slow cluster would never fire it.
+const (
+	stallGrace  = int64(time.Second)
+	longestHold = int64(5 * time.Second)
+)
+
+// Publishing timers spends a budget that grows with the running clock, so that other clients get their turn. The costs are in ns, and are a
+// few times what the work takes.
+const (
+	timerCost     = int64(40 * time.Microsecond)
+	recipientCost = int64(2 * time.Microsecond) // for each effect and each queued delivery
+	byteCost      = 4
+	timerBurst    = int64(20 * time.Millisecond) // the most that the budget can save up
+)
+
+// holdTimers starts the grace after a stall.
+func (m *Machine) holdTimers() {
+	if all := &m.timers; len(all.next) > 0 {
+		all.heldUntil = m.running.now + stallGrace
+		m.changes.touch(&all.timerState)
+	}
+}
+
+// ripe returns when the next timer may fire if the budget allows it, or noDeadline.
+func (all *timers) ripe() int64 {
+	if len(all.next) == 0 {
+		return noDeadline
+	}
+	at := all.next[0].waiting[0].at
+	return max(at, min(all.heldUntil, at+longestHold))
+}
+
+// due returns the deadline that the timers report to the running clock.
+func (all *timers) due() int64 { return max(all.ripe(), all.busyUntil) }
+
+// fireTimers publishes the timers that are due, as far as the budget allows.
+func (m *Machine) fireTimers(res *Result) {
+	all, now := &m.timers, m.running.now
+	if all.due() > now {
+		return
+	}
+	all.busyUntil = max(all.busyUntil, now-timerBurst)
+	for all.due() <= now {
+		line := all.next[0]
+		all.busyUntil += m.fire(line.waiting[0], res)
+		if all.behind && len(line.waiting) > 0 {
+			all.next.Remove(line.heapIndex)
+			line.waiting[0].turn = now
+			all.next.Push(line)
+			m.changes.touch(line.waiting[0])
+		}
+	}
+	all.behind = all.ripe() <= now
+	m.changes.touch(&all.timerState)
+	if len(all.byID) == 0 {
+		all.byID, all.byName, all.lines, all.next = nil, nil, nil, nil // maps never shrink
+	}
+}
+
+// fire removes a timer and publishes its message, unless the publisher is banned. It returns the cost.
+func (m *Machine) fire(t *delayed, res *Result) int64 {
+	msg, before := t.message, len(res.Effects)+m.counts.Queued
+	from := &session{client: msg.Sender.ClientID, user: msg.Sender.User, conn: Conn{Node: t.node}, account: m.accounts.pin(t.line.Holder)}
+	defer m.accounts.unpin(from.account)
+	if m.removeTimer(t); m.bans.matches(from.client, from.user, t.address) {
+		m.lose(loss.TimerDropped, from.owner(), 1)
+		return timerCost
+	}
+	m.counts.TimersFired++
+	m.publishUnattended(from, msg, false, res)
+	return timerCost + byteCost*int64(msg.size()-messageOverhead) + recipientCost*int64(max(0, len(res.Effects)+m.counts.Queued-before-1))
+}
