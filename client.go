@@ -30,12 +30,14 @@ type Client struct {
 	cancel    context.CancelFunc
 	publisher func() *client.Publisher // creates the publisher on the first call
 	replies   replies
+	reader    client.Reader
 	gone      atomic.Pointer[dialError] // set once dialing has failed because the server has stopped
 
 	mu            sync.Mutex
 	publishes     bool                       // the publisher has been created; guarded by mu
 	closed        bool                       // guarded by mu
 	subscriptions map[*Subscription]struct{} // guarded by mu
+	claims        map[*Claim]struct{}        // guarded by mu
 }
 
 // programIDs is the prefix of the client ids that are reserved for embedding programs.
@@ -52,10 +54,11 @@ func newClient(name string, dial func(ctx context.Context) (net.Conn, error), lo
 	}
 	c := &Client{
 		name: name, dial: dial, log: log.With("client", name), id: programIDs + "client/" + name + "/" + rand.Text(),
-		subscriptions: map[*Subscription]struct{}{}, replies: replies{lock: make(chan struct{}, 1)},
+		subscriptions: map[*Subscription]struct{}{}, claims: map[*Claim]struct{}{}, replies: replies{lock: make(chan struct{}, 1)},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.publisher = sync.OnceValue(func() *client.Publisher { return client.NewPublisher(c.link(c.id)) })
+	c.reader.Link = func() client.Link { return c.link(c.id + "/" + rand.Text()) }
 	return c, nil
 }
 
@@ -86,6 +89,9 @@ type Pending struct {
 // The program may reuse the payload when Send returns.
 func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
 	p, err := m.packet()
+	if in := m.instructions(); err == nil && !in.IsZero() {
+		err = in.AddTo(&p)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +165,7 @@ func (c *Client) Forget(ctx context.Context, name string) error {
 }
 
 // Close ends the subscriptions and waits for their handlers. Then it waits a few seconds at most until the messages that were sent are
-// ordered. A handler must not call Close.
+// ordered. Last it releases the claims. A handler must not call Close.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -168,7 +174,7 @@ func (c *Client) Close() error {
 	}
 	c.closed = true
 	open := slices.Collect(maps.Keys(c.subscriptions))
-	publishes := c.publishes
+	publishes, claims := c.publishes, slices.Collect(maps.Keys(c.claims))
 	c.mu.Unlock()
 	c.cancel()
 	for _, s := range open {
@@ -177,6 +183,10 @@ func (c *Client) Close() error {
 	if publishes {
 		c.publisher().Close()
 	}
+	for _, claim := range claims {
+		claim.Release()
+	}
+	c.reader.Close()
 	return nil
 }
 

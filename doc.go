@@ -19,6 +19,11 @@
 // Client.Request waits for a reply. All of this works with MQTT clients outside the program, too. Hooks let the program decide who may
 // connect and what may be published. Package foxmqtest runs nodes in tests.
 //
+// # Agreement
+//
+// Message.If publishes a message only if a condition holds, and Message.Delay publishes it later. Client.Get reads a retained message,
+// and Client.Update changes it without losing another program's change. Client.Claim takes a lock or elects a leader.
+//
 // # Stability
 //
 // The exported API is stable: a program that compiles against one version compiles against every later one, and behaves the same.

@@ -62,6 +62,8 @@ func publicError(err error) error {
 		return stoppedError(gone.cause)
 	case errors.As(err, &refused) && refused.First > 0:
 		return &GapError{First: refused.First}
+	case errors.As(err, &refused) && refused.Failed != "":
+		return &ConflictError{Condition: Condition(refused.Failed), Found: Place(refused.Found)}
 	case errors.As(err, &refused) && refused.Reason != "":
 		return fmt.Errorf("%w: %.300q", &ReasonError{Code: byte(refused.Code)}, refused.Reason)
 	case errors.As(err, &refused):

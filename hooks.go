@@ -170,6 +170,9 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 			}
 		}
 	}
+	if in := m.instructions(); !in.IsZero() {
+		return errors.New("a publish hook cannot set If, Once, Delay, At, Timer or Cancel")
+	}
 	r.Payload, r.Topic, r.Retain = m.Payload, m.Topic, m.Retain
 	if m.sameProperties(&before) && m.Expiry == before.Expiry {
 		return nil

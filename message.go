@@ -33,6 +33,26 @@ type Message struct {
 	ResponseTopic   string     // where a reply is expected; Request sets it
 	CorrelationData []byte     // comes back with the reply; Request sets it
 	Properties      []Property // MQTT user properties, in this order
+
+	// The other fields are instructions to the cluster. They need machine level 7, and subscribers and hooks do not see them.
+
+	// If has up to 16 conditions. Unless all hold, nobody gets the message, and Publish returns a *ConflictError.
+	If []Condition
+	// Once is an ID of up to 64 bytes. Another message with it within two minutes has no effect, and gets the position of the first.
+	Once string
+
+	Delay  time.Duration // the cluster keeps the message and publishes it this much later; conditions are tested now
+	At     time.Time     // instead of Delay: when to publish it
+	Timer  string        // names a delayed message, which replaces a waiting one of that name
+	Cancel string        // removes the waiting message with this Timer; nothing is published
+}
+
+func (m *Message) instructions() client.Instructions {
+	in := client.Instructions{Once: m.Once, Delay: m.Delay, At: m.At, Timer: m.Timer, Cancel: m.Cancel}
+	for _, condition := range m.If {
+		in.If = append(in.If, string(condition))
+	}
+	return in
 }
 
 // Property is a name and a value that go with a Message. Names may repeat.

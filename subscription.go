@@ -37,6 +37,9 @@ type Delivery struct {
 	// store the Index of the last handled message together with its result, and skip messages up to that Index.
 	Again bool
 
+	// Sender names the publisher, if the subscription has the option WithSender and the cluster has stored the name.
+	Sender *Sender
+
 	client   *Client
 	received *client.Received
 }
@@ -51,6 +54,7 @@ type Subscription struct {
 	filter string
 	handle Handler
 	manual bool
+	sender bool
 	feed   *client.Subscriber
 	ctx    context.Context // ends when Close is called
 	cancel context.CancelFunc
@@ -67,6 +71,7 @@ type subscribeOptions struct {
 	mqtt.Subscription
 	durable string
 	manual  bool
+	sender  bool
 	from    string
 }
 
@@ -80,6 +85,9 @@ func Durable(name string) SubscribeOption {
 // ManualAck leaves it to the program to call Delivery.Ack, at any time after the handler has returned nil. This lets a program store
 // many messages in one batch. Delivery pauses while 1,024 messages are unacknowledged.
 func ManualAck() SubscribeOption { return func(o *subscribeOptions) { o.manual = true } }
+
+// WithSender sets Delivery.Sender. It needs machine level 7.
+func WithSender() SubscribeOption { return func(o *subscribeOptions) { o.sender = true } }
 
 // MaxQoS limits the QoS at which messages are delivered. The default is 2, so they keep the QoS that they were published with.
 func MaxQoS(qos byte) SubscribeOption { return func(o *subscribeOptions) { o.QoS = qos } }
@@ -110,7 +118,7 @@ func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, o
 	if err != nil {
 		return nil, err
 	}
-	s := &Subscription{client: c, filter: filter, handle: handle, manual: o.manual, done: make(chan struct{})}
+	s := &Subscription{client: c, filter: filter, handle: handle, manual: o.manual, sender: o.sender, done: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
 	if err := c.add(s); err != nil {
 		s.cancel()
@@ -160,6 +168,9 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal is not for subscriptions that begin in the past")
 	}
 	feed := client.Feed{ID: subscriptionID(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Positions: true, From: o.from}
+	if o.sender {
+		feed.Properties = feed.Properties.Add(client.SenderProperty, "1")
+	}
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
@@ -168,7 +179,7 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	}
 	link := c.link(durableID(o.durable))
 	link.Options.SessionExpiry = neverExpires
-	feed.Claim = client.NewClaim(durableID(o.durable))
+	feed.Election = client.NewElection(durableID(o.durable))
 	return link, feed, nil
 }
 
@@ -252,9 +263,16 @@ func (s *Subscription) end(err error) {
 // deliver calls the handler with a message until it succeeds, the subscription ends or the message returns to its queue.
 func (s *Subscription) deliver(r *client.Received) {
 	backoff := pace.Backoff{Min: time.Second, Max: time.Minute}
+	var sender *client.Sender
+	if s.sender {
+		sender = client.TakeSender(&r.Publish)
+	}
 	for again := r.Dup; ; again = true {
 		m := &Delivery{Gap: r.Gap, Again: again, client: s.client, received: r}
 		m.Message, m.Place = messageOf(&r.Publish)
+		if sender != nil {
+			m.Sender = new(Sender(*sender))
+		}
 		err := s.call(m)
 		if err == nil {
 			if !s.manual {

@@ -26,6 +26,8 @@ const (
 	exitUnchecked = 3 // a check could not be made
 
 	exitRemoved = 4  // the node is no member any more, so a supervisor need not start it again
+	exitUnmet   = 5  // a condition does not hold, or nothing is retained
+	exitLost    = 6  // a claim was lost
 	exitTimeout = 27 // timed out; Mosquitto's clients use the same code
 )
 
@@ -70,7 +72,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	started = new(bool)
 	root = newGroup("foxmq", "An MQTT broker that runs as a cluster without a leader",
 		newRun(), newCheck(), newDev(), newAddressBook(), newVersion(),
-		newPub(), newSub(), newRequest(), newReply(), newReceipt(), newBench(),
+		newPub(), newSub(), newGet(), newClaim(), newRequest(), newReply(), newReceipt(), newBench(),
 		newUser(), newToken(), newBan(), newDisconnect(), newQuota(),
 		newQueue(), newRetained(), newHistory(), newBridge(),
 		newHealth(), newStatus(), newTrace(),

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -28,6 +29,10 @@ acknowledged them.
 
     foxmq pub swarm/hello 'first!'
     foxmq pub -t log -l -q 1 < lines.txt
+    foxmq pub task/7/winner agent-3 --first
+    foxmq pub alarm 'robot 7 is silent' --delay 10s --timer robot-7
+
+With a condition, --once or a timer, the QoS is at least 1.
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 
@@ -35,6 +40,8 @@ User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD an
 type publication struct {
 	connection cli.Connection
 	publicationSettings
+	instructions instructionFlags
+	packet       mqtt.Publish // without a payload
 }
 
 type publicationSettings struct {
@@ -60,6 +67,7 @@ func newPub() *cobra.Command {
 		Long:  pubLong,
 	}
 	config.Bind(cmd.Flags(), &p.publicationSettings)
+	p.instructions.bind(cmd)
 	return withConnection(cmd, &p.connection, p.run)
 }
 
@@ -68,6 +76,14 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	if err != nil {
 		return err
 	}
+	p.packet = mqtt.Publish{QoS: byte(p.QoS), Retain: p.Retain, Forward: p.connection.Properties.Of("publish")}
+	if link.Options.Agreement, err = p.instructions.apply(cmd, &p.packet); err != nil {
+		return err
+	}
+	if p.Lines && p.instructions.Once != "" {
+		return usagef("--once names one message, so with --stdin-line all lines but the first would be dropped")
+	}
+	p.QoS = int(p.packet.QoS)
 	if link.Options.Positions = p.Order; p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
 		return usagef("--order needs MQTT 5 and -q 1 or 2, because the place comes with the acknowledgement")
 	}
@@ -101,7 +117,7 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	if err == nil && unmatched.Load() && topic.IsDirect(p.Topic) {
 		return fmt.Errorf("not delivered: client %q is not connected and has no session", topic.Recipient(p.Topic))
 	}
-	return p.connection.Explain(err)
+	return cmp.Or(unmet(err), p.connection.Explain(err))
 }
 
 // publish publishes all messages and waits until the server has them.
@@ -116,12 +132,15 @@ func (p *publication) publish(ctx context.Context, cmd *cobra.Command, to *clien
 func (p *publication) send(
 	ctx context.Context, to *client.Publisher, messages iter.Seq2[[]byte, error], sent chan<- *client.Sent, r *rates,
 ) error {
-	packet := mqtt.Publish{Topic: p.Topic, QoS: byte(p.QoS), Retain: p.Retain, Forward: p.connection.Properties.Of("publish")}
+	packet := p.packet
+	packet.Topic = p.Topic
 	for message, err := range messages {
 		if err != nil {
 			return err
 		}
-		packet.Payload = message
+		if packet.Payload = message; len(message) == 0 && p.instructions.First {
+			return errors.New("--first needs a message: an empty one is not retained, so all would win")
+		}
 		s, err := to.Send(ctx, packet)
 		if err != nil {
 			return err
@@ -173,6 +192,9 @@ func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]b
 		if chosen {
 			sources++
 		}
+	}
+	if sources == 0 && p.instructions.Cancel != "" {
+		sources++ // it needs no message
 	}
 	if len(args) > 0 || sources != 1 {
 		return nil, usagef("want one message: foxmq pub TOPIC MESSAGE, or one of -m, -f, -l, -s and -n")

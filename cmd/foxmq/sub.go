@@ -26,6 +26,8 @@ the order of all messages, which are the same on every node. With --from it begi
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 
+const senderHelp = "print the user and the client id of each message's publisher"
+
 // subscription holds the flags of foxmq sub.
 type subscription struct {
 	connection  cli.Connection
@@ -63,6 +65,7 @@ func newSub() *cobra.Command {
 	config.Bind(flags, &s.subscriptionSettings)
 	s.printer.Bind(flags)
 	flags.BoolVar(&s.printer.Order, "order", false, "print each message's place and time in the order of all messages")
+	flags.BoolVar(&s.printer.Sender, "sender", false, senderHelp)
 	flags.StringVar(&s.from, "from", "", "begin at this `place`: an index, a time, a time ago such as 15m, or 0 for the oldest that is kept")
 	flags.BoolVar(&s.rate, "rate", false, "print how much comes instead of the messages")
 	return withConnection(cmd, &s.connection, s.run)
@@ -76,6 +79,9 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 	feed, err := s.feed(args)
 	if err != nil {
 		return err
+	}
+	if link.Options.Agreement = s.printer.Sender; s.printer.Sender {
+		feed.Properties = feed.Properties.Add(client.SenderProperty, "1")
 	}
 	if cmd.Flags().Changed("from") {
 		if feed.From, err = parseFrom(s.from, time.Now()); err != nil {

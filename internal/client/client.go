@@ -42,6 +42,8 @@ type Options struct {
 	ManualAck bool
 	// Positions asks a server in another process to report where in the ordered stream each publish at QoS 1 or 2 was placed.
 	Positions bool
+	// Agreement refuses a server that does not name its machine level. Such a server would pass instructions on as ordinary properties.
+	Agreement bool
 	// OnUnmatched, if set, is called when the server answers a publish with "no matching subscribers" (0x10), before the publish
 	// completes.
 	OnUnmatched func()
@@ -75,6 +77,9 @@ type RefusedError struct {
 	Code   mqtt.ReasonCode
 	Reason string // the server's reason string, if the code alone says too little
 	First  uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
+
+	Failed string   // the condition of a PUBLISH that did not hold, or ""
+	Found  Position // the version that this condition found; zero if there is none
 }
 
 // Error implements error.
@@ -166,6 +171,7 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	if told, ok := conn.(resultConn); ok {
 		c.results = &results{onResult: c.countResult}
 		told.OnOrdered(c.results.next)
+		told.OnExplained(c.results.explain)
 		buffer = pipeBuffer
 	}
 	r := bufio.NewReaderSize(conn, buffer)

@@ -100,7 +100,27 @@ func (l *Link) connect(ctx context.Context, o *Options) (*Client, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errNoConnack)
 	defer cancel()
-	return Connect(ctx, conn, *o)
+	c, err := Connect(ctx, conn, *o)
+	if err == nil && o.Agreement && property(c.connack.UserProperties, "foxmq-level") == "" {
+		c.leave()
+		return nil, ErrNoAgreement
+	}
+	return c, err
+}
+
+// attempt calls try, which uses one connection, until it succeeds, ctx ends, or another attempt is not worthwhile.
+func (l *Link) attempt(ctx context.Context, try func() (reached bool, err error)) error {
+	backoff := pace.Backoff{Min: shortestPause, Max: longestPause}
+	for reached := false; ; {
+		now, err := try()
+		reached = reached || now
+		if err == nil || ctx.Err() != nil || isPermanent(err, reached) || l.Retry != nil && !l.Retry(err, reached) {
+			return err
+		}
+		if !pace.Sleep(ctx, backoff.Next()) {
+			return ctx.Err()
+		}
+	}
 }
 
 // leave disconnects, and closes the connection if that takes longer than closeTimeout.

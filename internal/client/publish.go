@@ -120,7 +120,8 @@ func (c *Client) enter(p *mqtt.Publish, held bool, done func(Position, error)) b
 }
 
 // acknowledged completes a publish with the reason code of its last acknowledgement.
-func (c *Client) acknowledged(t mqtt.Type, id uint16, code mqtt.ReasonCode) error {
+func (c *Client) acknowledged(t mqtt.Type, ack *mqtt.Ack) error {
+	id := ack.PacketID
 	c.mu.Lock()
 	p := c.inflight[id]
 	if p == nil || p.qos == 0 {
@@ -130,8 +131,8 @@ func (c *Client) acknowledged(t mqtt.Type, id uint16, code mqtt.ReasonCode) erro
 	delete(c.inflight, id)
 	c.mu.Unlock()
 	var err error
-	if code.Failed() {
-		err = &RefusedError{Packet: mqtt.TypePublish, Code: code}
+	if ack.Code.Failed() {
+		err = refusal(mqtt.TypePublish, ack.Code, ack.ReasonString, ack.UserProperties)
 	}
 	if p.done != nil {
 		p.done(nil, err)
@@ -202,6 +203,7 @@ func (c *Client) noteAck(ack *mqtt.Ack) {
 // resultConn is an in-process connection that reports the result of each PUBLISH, in the order in which the packets were written.
 type resultConn interface {
 	OnOrdered(func(code mqtt.ReasonCode, index uint64, number uint32, at time.Time))
+	OnExplained(func(reason string, properties mqtt.UserProperties))
 }
 
 // errNoRecipient is returned, together with a position, for a direct message whose recipient does not exist.
@@ -214,6 +216,13 @@ type results struct {
 	mu    sync.Mutex
 	queue []func(Position, error) // guarded by mu
 	done  int                     // the number of entries at the front of queue that have their result; guarded by mu
+	why   mqtt.Ack                // the reason string and user properties for the next result; guarded by mu
+}
+
+func (o *results) explain(reason string, properties mqtt.UserProperties) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.why = mqtt.Ack{ReasonString: reason, UserProperties: properties}
 }
 
 func (o *results) push(done func(Position, error)) {
@@ -234,15 +243,15 @@ func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at tim
 		o.mu.Unlock()
 		return // Abandon has already ended the publish
 	}
-	done := o.queue[o.done]
-	o.queue[o.done] = nil
+	done, why := o.queue[o.done], o.why
+	o.queue[o.done], o.why = nil, mqtt.Ack{}
 	o.done++
 	o.mu.Unlock()
 	o.onResult()
 	switch {
 	case done == nil:
 	case code.Failed():
-		done(Position{}, &RefusedError{Packet: mqtt.TypePublish, Code: code})
+		done(Position{}, refusal(mqtt.TypePublish, code, why.ReasonString, why.UserProperties))
 	case code == mqtt.NoMatchingSubscribers:
 		done(Position{Index: index, Number: number, Time: at}, errNoRecipient)
 	default:

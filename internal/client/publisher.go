@@ -43,6 +43,7 @@ type Sent struct {
 	packet    mqtt.Publish
 	number    uint64
 	tries     int
+	resending resending
 	open      bool          // the connection was lost, and the server's session may still hold the packet id
 	held      bool          // the message's PUBREC has arrived
 	done      chan struct{} // closed when position and err are set
@@ -82,7 +83,7 @@ func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error
 	}
 	defer func() { <-p.sending }()
 	p.count++
-	s := &Sent{publisher: p, packet: packet, number: p.count, done: make(chan struct{})}
+	s := &Sent{publisher: p, packet: packet, number: p.count, resending: resendingOf(&packet), done: make(chan struct{})}
 	s.packet.Payload = slices.Clone(packet.Payload)
 	for {
 		c, err := p.connection(ctx)
@@ -240,6 +241,9 @@ func (p *Publisher) end(reason error) {
 }
 
 func (s *Sent) submit(ctx context.Context, c *Client) (err error) {
+	if !s.open && s.resending.expired() {
+		return ErrUncertain
+	}
 	s.tries++
 	if s.open {
 		err = c.resume(ctx, s)
@@ -258,9 +262,10 @@ func (s *Sent) ended(position Position, err error) {
 	untaken := errors.As(err, &refused) && (refused.Code == mqtt.SessionTakenOver || refused.Code == mqtt.ServerUnavailable)
 	lost := errors.Is(err, ErrClosed)
 	s.open, s.held = lost && s.packet.QoS == 2 && s.publisher.persistent, errors.Is(err, errUnreleased)
+	s.resending.unknown = s.resending.unknown || lost
 	switch {
 	case (untaken || lost && s.packet.QoS == 1 || s.open) && s.tries < maxTries && s.publisher.keepForResend(s):
-	case untaken || lost:
+	case untaken || lost || refused != nil && s.resending.misleads(refused):
 		s.finish(Position{}, ErrUncertain)
 	case errors.Is(err, errNoRecipient):
 		s.absent = true

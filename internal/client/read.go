@@ -36,11 +36,11 @@ func (c *Client) handle(p mqtt.Packet) error {
 		return nil
 	case *mqtt.Puback:
 		c.noteAck((*mqtt.Ack)(p))
-		return c.acknowledged(p.Type(), p.PacketID, p.Code)
+		return c.acknowledged(p.Type(), (*mqtt.Ack)(p))
 	case *mqtt.Pubrec:
 		c.noteAck((*mqtt.Ack)(p))
 		if p.Code.Failed() {
-			return c.acknowledged(p.Type(), p.PacketID, p.Code)
+			return c.acknowledged(p.Type(), (*mqtt.Ack)(p))
 		}
 		c.release(p.PacketID)
 		return nil
@@ -48,7 +48,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 		if p.Code == mqtt.PacketIdentifierNotFound { // the server got the PUBREL on an earlier connection
 			p.Code = mqtt.Success
 		}
-		return c.acknowledged(p.Type(), p.PacketID, p.Code)
+		return c.acknowledged(p.Type(), (*mqtt.Ack)(p))
 	case *mqtt.Pubrel:
 		delete(c.received, p.PacketID)
 		c.answer(&mqtt.Pubcomp{PacketID: p.PacketID})

@@ -101,6 +101,7 @@ func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqt
 	e := &RefusedError{Packet: packet, Code: code}
 	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid {
 		e.Reason = text
+		e.Failed, e.Found = property(properties, "foxmq-failed"), TakePosition(&mqtt.Forwarded{UserProperties: properties})
 		e.First, _ = strconv.ParseUint(property(properties, "foxmq-first"), 10, 64) // 0 if the property is absent
 	}
 	return e

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// window is a Subscriber's Receive Maximum. It is also how many messages may be queued before one at QoS 0 pauses reading.
+	// window is a Subscriber's Receive Maximum. Also, a message at QoS 0 pauses reading while this many messages are queued.
 	window = 1024
 	// maxWaiting is how many bytes may be queued in a Subscriber before reading pauses.
 	maxWaiting = 16 << 20
 )
 
-// Feed is what a Subscriber subscribes to, and how.
+// Feed describes the filters and options of a Subscriber's subscription.
 type Feed struct {
 	Filters []mqtt.Subscription
-	// ID is the subscription identifier; 0 means none. In a persistent session, messages without it come from filters that the
-	// session had earlier, and are dropped.
+	// ID is the subscription identifier; 0 means none. In a persistent session, a message without this identifier matched a filter that the
+	// session had earlier, and is dropped.
 	ID uint32
 	// Positions asks for each message's stream position, in the user properties foxmq-index and foxmq-time. If the server does not support
 	// that, messages come without these properties.
@@ -36,8 +36,8 @@ type Feed struct {
 	Unsubscribe []string
 	// Fresh starts a persistent session anew, instead of resuming the one that the server has.
 	Fresh bool
-	// Claim, if not nil, elects one of several Subscribers to use the session; the others wait until its connection ends.
-	Claim *Claim
+	// Election, if not nil, elects one of several Subscribers to use the session; the others wait until its connection ends.
+	Election *Election
 }
 
 // Subscriber receives messages and reconnects as needed. With a persistent session it misses no message. With a session that ends with its
@@ -56,7 +56,7 @@ type Subscriber struct {
 	mu      sync.Mutex
 	queue   []*Received // guarded by mu
 	bytes   int         // payload bytes in queue; guarded by mu
-	gap     bool        // something may be missing before the next message; guarded by mu
+	gap     bool        // messages may be missing before the next one; guarded by mu
 	granted bool        // a SUBSCRIBE has been granted; guarded by mu
 	err     error       // why the Subscriber has ended; guarded by mu
 	next    bookmark    // with Feed.From: the position after the queued messages; guarded by mu
@@ -97,18 +97,18 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 	return s
 }
 
-// run keeps the Subscriber connected. With a Claim, it connects only after winning the election.
+// run keeps the Subscriber connected. With an Election, it connects only after winning the election.
 func (s *Subscriber) run(ctx context.Context, o *Options) error {
-	claim := s.feed.Claim
-	if claim == nil {
+	election := s.feed.Election
+	if election == nil {
 		return s.link.run(ctx, o, func(ctx context.Context, c *Client) error {
 			o.Resume = s.persistent
 			return s.begin(ctx, c)
 		})
 	}
-	o.Will, o.beforeDisconnect, claim.onStandby = claim.will(), claim.release, s.markReady
+	o.Will, o.beforeDisconnect, election.onStandby = election.will(), election.release, s.markReady
 	for {
-		if err := claim.await(ctx, &s.link, s.wasGranted()); err != nil {
+		if err := election.await(ctx, &s.link, s.wasGranted()); err != nil {
 			return err
 		}
 		start := time.Now()
@@ -120,7 +120,7 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 		if lost {
 			s.reset()
 		}
-		if !claim.backOff(ctx, lost, time.Since(start)) {
+		if !election.backOff(ctx, lost, time.Since(start)) {
 			return ctx.Err()
 		}
 	}
@@ -137,7 +137,7 @@ func (s *Subscriber) begin(ctx context.Context, c *Client) error {
 	s.mu.Lock()
 	s.adopt(c)
 	if !present {
-		s.gap = s.gap || s.granted && s.feed.From == "" || s.feed.Claim != nil && s.feed.Claim.known
+		s.gap = s.gap || s.granted && s.feed.From == "" || s.feed.Election != nil && s.feed.Election.known
 		clear(s.open)
 	}
 	s.mu.Unlock()
@@ -151,8 +151,8 @@ func (s *Subscriber) begin(ctx context.Context, c *Client) error {
 			return err
 		}
 	}
-	if s.feed.Claim != nil {
-		if err := s.feed.Claim.hold(ctx, c); err != nil {
+	if s.feed.Election != nil {
+		if err := s.feed.Election.hold(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -168,10 +168,10 @@ func (s *Subscriber) wasGranted() bool {
 	return s.granted
 }
 
-// Ready is closed when the first SUBSCRIBE has been granted, or when another client holds the Feed's Claim.
+// Ready returns a channel that is closed when the first SUBSCRIBE has been granted, or when another client holds the Feed's Election.
 func (s *Subscriber) Ready() <-chan struct{} { return s.ready }
 
-// Done is closed when the Subscriber has ended: by Close, or for a reason that Err returns.
+// Done returns a channel that is closed when the Subscriber has ended: by Close, or for a reason that Err returns.
 func (s *Subscriber) Done() <-chan struct{} { return s.over }
 
 // Err returns why the Subscriber has ended, nil if it has not.
@@ -196,7 +196,7 @@ func (s *Subscriber) Close() {
 	<-s.over
 }
 
-// TryNext returns the next message if it has come, or else nil.
+// TryNext returns the next message, or nil if none is queued.
 func (s *Subscriber) TryNext() *Received {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -212,7 +212,7 @@ func (s *Subscriber) TryNext() *Received {
 	return r
 }
 
-// Next waits for the next message. When the Subscriber has ended and nothing is left, it returns the reason.
+// Next waits for the next message. When the Subscriber has ended and its queue is empty, Next returns the error that ended it.
 func (s *Subscriber) Next(ctx context.Context) (*Received, error) {
 	for {
 		if r := s.TryNext(); r != nil {
@@ -237,7 +237,7 @@ func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if (s.current != c || s.feed.From != "") && c.Err() != nil {
-		return // c has ended; a newer connection has begun, or will receive the message again
+		return // c has ended: either a newer connection has begun, or the next one will receive the message again
 	}
 	s.adopt(c)
 	if s.feed.From != "" && p.Topic == progressTopic {
@@ -277,8 +277,8 @@ func (s *Subscriber) push(r *Received) {
 	s.arrived.Raise()
 }
 
-// adopt switches to a new connection. It is called before anything from a connection is handled, with mu held. In a persistent
-// session it drops the queued messages, since the server resends what was not acknowledged.
+// adopt makes c the current connection. It is called, with mu held, before any packet from c is handled. In a persistent session it drops
+// the queued messages, since the server resends all unacknowledged messages on the new connection.
 func (s *Subscriber) adopt(c *Client) {
 	if s.current == c {
 		return
@@ -342,7 +342,7 @@ func (r *Received) StillOwned() bool {
 // Ack acknowledges the message. Until Ack is called, the server resends the message on each new connection of a persistent session.
 func (r *Received) Ack() { r.answer(mqtt.Success) }
 
-// Refuse acknowledges a message at QoS 1 with a failure code. A job from a work queue goes back to its queue.
+// Refuse acknowledges a message at QoS 1 with a failure code. A message from a work queue ($queue/...) then returns to that queue.
 func (r *Received) Refuse() { r.answer(mqtt.UnspecifiedError) }
 
 func (r *Received) answer(code mqtt.ReasonCode) {
@@ -382,7 +382,7 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	err := c.SubscribeTo(ctx, p)
 	var refused *RefusedError
 	if s.feed.Positions && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
-		p.UserProperties = s.feed.Properties // retry without positions: at the cluster's machine level, persistent sessions lack them
+		p.UserProperties = s.feed.Properties // retry without positions: an older cluster refuses them for persistent sessions
 		err = c.SubscribeTo(ctx, p)
 	}
 	if err != nil {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -13,7 +14,7 @@ import (
 )
 
 // Format prints messages as the option -F of mosquitto_sub does: %t stands for the topic, @H for the hour, \n for the end of a
-// line. FoxMQ adds %i and %T, the message's position and time in the stream.
+// line. FoxMQ adds %i and %T, the message's position and time in the stream, and %u and %c, its sender's user and client id.
 type Format []directive
 
 // directive is a part of a format: literal text, or a field of the message.
@@ -72,7 +73,7 @@ func parseDirective(mark byte, s string) (d directive, rest string, err error) {
 		d.text = escapes[letter]
 	case mark == '@':
 		d.time, err = strftime.New("%"+string(letter), strftime.WithUnixSeconds('s'), nanoseconds)
-	case strings.IndexByte("ACDEFIJPRSTUXijlmnpqrtx", letter) >= 0:
+	case strings.IndexByte("ACDEFIJPRSTUXcijlmnpqrtux", letter) >= 0:
 		d.verb = letter
 	}
 	if err != nil || d.text == "" && d.time == nil && d.verb == 0 {
@@ -161,6 +162,8 @@ func (m *Message) value(verb byte) []byte {
 		return number(flag(m.Retain))
 	case 'i', 'T':
 		return m.position(verb)
+	case 'u', 'c':
+		return m.sender(verb)
 	case 'I':
 		return m.Time.AppendFormat(nil, "2006-01-02T15:04:05-0700")
 	case 'U':
@@ -183,6 +186,21 @@ func (m *Message) position(verb byte) []byte {
 		return fmt.Appendf(nil, "%d.%d", m.Index, m.Within)
 	}
 	return strconv.AppendUint(nil, m.Index, 10)
+}
+
+// sender returns the publisher's user for %u, or its client id for %c. A name is quoted if it could be mistaken for other fields or lines.
+func (m *Message) sender(verb byte) []byte {
+	if m.Sender == nil {
+		return []byte{'-'}
+	}
+	name := m.Sender.User
+	if verb == 'c' {
+		name = m.Sender.ClientID
+	}
+	if quoted := strconv.Quote(name); name == "-" || strings.Contains(name, " ") || len(quoted) != len(name)+2 {
+		return []byte(quoted)
+	}
+	return []byte(cmp.Or(name, "-"))
 }
 
 // property returns the MQTT 5 property that a format letter stands for, or nil if the message lacks it.

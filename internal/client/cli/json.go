@@ -14,6 +14,8 @@ type object struct {
 	Index      uint64     `json:"index,omitempty"`
 	Number     uint64     `json:"number,omitempty"`
 	Topic      string     `json:"topic"`
+	User       *string    `json:"sender_user,omitempty"`
+	ClientID   string     `json:"sender_client,omitempty"`
 	QoS        byte       `json:"qos"`
 	Retain     int        `json:"retain"`
 	Length     int        `json:"payloadlen"`
@@ -73,6 +75,9 @@ func (m *Message) JSON(embed bool) []byte {
 	}
 	if len(m.SubscriptionIDs) > 0 {
 		o.Properties.SubscriptionID = m.SubscriptionIDs[0]
+	}
+	if m.Sender != nil {
+		o.User, o.ClientID = &m.Sender.User, m.Sender.ClientID
 	}
 	switch {
 	case embed && json.Valid(m.Payload):

@@ -14,7 +14,8 @@ import (
 
 // Printer says how messages are printed. Most fields are flags.
 type Printer struct {
-	Order bool // print each message's position in front of the message
+	Order  bool // print each message's position in front of the message
+	Sender bool // print the publisher's user and client id in front of the message
 
 	safe    bool // the output is a terminal
 	format  string
@@ -46,6 +47,9 @@ func (p *Printer) Ready(terminal bool) (err error) {
 	default:
 		format = "%p"
 	}
+	if p.Sender && p.format == "" && !p.json {
+		format = "%u %c " + format
+	}
 	if p.Order && p.format == "" && !p.json {
 		format = "%i %T " + format
 	}
@@ -59,7 +63,10 @@ func (p *Printer) Ready(terminal bool) (err error) {
 func (p *Printer) Append(dst []byte, m *Message) []byte {
 	p.number++
 	m.Number, m.Safe = p.number, p.safe
-	if len(m.Payload) == 0 && p.format == "" && !p.json && !p.Order { // treat an empty payload as mosquitto_sub does
+	if p.Sender {
+		m.Sender = client.TakeSender(m.Publish)
+	}
+	if len(m.Payload) == 0 && p.format == "" && !p.json && !p.Order && !p.Sender { // treat an empty payload as mosquitto_sub does
 		if !p.verbose || p.noEnd {
 			return dst
 		}
@@ -80,6 +87,8 @@ type Message struct {
 	Within uint64    // tells apart messages with the same Index
 	Number int       // counts the printed messages, from 1
 	Safe   bool      // escape characters that could control a terminal
+
+	Sender *client.Sender // nil if unknown
 }
 
 // NewMessage wraps a message that has just arrived. If "positions" is true, it reads the stream position from the user properties.

@@ -29,12 +29,16 @@ func New(program string) (*ProgramEnd, *BrokerEnd) {
 // ProgramEnd is the end that the program's MQTT client holds.
 type ProgramEnd struct {
 	conn
-	ordered atomic.Pointer[Ordered]
+	ordered   atomic.Pointer[Ordered]
+	explained atomic.Pointer[func(string, mqtt.UserProperties)]
 }
 
 // OnOrdered sets the function that receives the result of each PUBLISH, in the order in which they were written. Call it before the
 // first PUBLISH. The function runs on the goroutine that serves all clients, and must not block.
 func (e *ProgramEnd) OnOrdered(f Ordered) { e.ordered.Store(&f) }
+
+// OnExplained sets the function that receives the reason string and user properties of a refusal, just before its result.
+func (e *ProgramEnd) OnExplained(f func(string, mqtt.UserProperties)) { e.explained.Store(&f) }
 
 // BrokerEnd is the end that the broker serves.
 type BrokerEnd struct {
@@ -50,6 +54,13 @@ func (e *BrokerEnd) Program() string { return e.program }
 func (e *BrokerEnd) Ordered(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
 	if f := e.peer.ordered.Load(); f != nil {
 		(*f)(code, index, number, at)
+	}
+}
+
+// Explained tells the program why its next PUBLISH is refused. It does not block.
+func (e *BrokerEnd) Explained(reason string, properties mqtt.UserProperties) {
+	if f := e.peer.explained.Load(); f != nil {
+		(*f)(reason, properties)
 	}
 }
 

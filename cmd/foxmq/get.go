@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/cli"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+const getLong = `Print the retained message of a topic, or those that match a filter, and end.
+
+The answer includes every message that was acknowledged before, on any node. With --order each line begins with the message's
+version, which foxmq pub --if takes. If nothing is retained, the exit code is 5.
+
+    foxmq get task/7/winner
+    foxmq get counter --order
+    foxmq get '$foxmq/presence/#' -v`
+
+func newGet() *cobra.Command {
+	var connection cli.Connection
+	var printer cli.Printer
+	var settings struct {
+		Timeout time.Duration `flag:"timeout" short:"W" default:"30s" from:"0" to:"3650d" help:"give up after this time, with exit code 27"`
+	}
+	cmd := &cobra.Command{Use: "get TOPIC", Short: "Print what is retained on a topic", Long: getLong}
+	config.Bind(cmd.Flags(), &settings)
+	printer.Bind(cmd.Flags())
+	cmd.Flags().BoolVar(&printer.Order, "order", false, "print each message's version and time")
+	cmd.Flags().BoolVar(&printer.Sender, "sender", false, senderHelp)
+	return withConnection(cmd, &connection, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		link, err := link(cmd, &connection, false)
+		if err != nil {
+			return err
+		}
+		if connection.Topic != "" {
+			args = append(args, connection.Topic)
+		}
+		if len(args) != 1 {
+			return usagef("want one topic: foxmq get TOPIC")
+		}
+		if !topic.ValidFilter(args[0]) {
+			return errFilter(args[0])
+		}
+		if err := errors.Join(client.CheckReadable(args[0]), printer.Ready(isTerminal(cmd.OutOrStdout()))); err != nil {
+			return &usageError{err}
+		}
+		ctx, cancel := withTimeout(ctx, settings.Timeout, "no answer within")
+		defer cancel()
+		reader := client.Reader{Link: func() client.Link { return link }}
+		defer reader.Close()
+		found, err := reader.Read(ctx, args[0], 0)
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil:
+			return connection.Explain(err)
+		case len(found) == 0:
+			return &exitError{fmt.Errorf("nothing is retained on %q", args[0]), exitUnmet}
+		}
+		var text []byte
+		for i := range found {
+			text = printer.Append(text, cli.NewMessage(&found[i], true))
+		}
+		_, err = cmd.OutOrStdout().Write(text)
+		return err
+	})
+}

@@ -1,0 +1,199 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	mathrand "math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// Election elects one of several clients that want the same persistent session; the others wait. Plain MQTT gives the session to the client
+// that connects last, so two reconnecting clients would take it from each other forever.
+//
+// A retained message on the election's topic shows whether the session is held or free. A client that wants the session subscribes to the
+// topic and publishes a request there. All clients see the requests in the same order, and the first request after the session has become
+// free wins. If the holder's connection is lost, its will message marks the session as free.
+type Election struct {
+	topic   string
+	holder  string // this client's random id in requests and in the retained message
+	known   bool   // some client has held the session before, so a missing session means that messages may be lost
+	backoff pace.Backoff
+	pause   time.Duration // the last pause that backoff has returned
+	// onStandby is called when another client holds the session, or requested it first.
+	onStandby func()
+}
+
+const (
+	sessionFree   = "free"
+	sessionHeld   = "held by " // followed by the holder's id
+	requestPrefix = "?"        // followed by the requester's id
+)
+
+const (
+	// willDelay is how many seconds the holder may be disconnected before another client takes over.
+	willDelay = 1
+	// winnerTimeout is how long the election's winner may take to connect before the other clients request the session again.
+	winnerTimeout = 5 * time.Second
+	// takenOverPause is the minimum pause after another client has taken the session over.
+	takenOverPause = time.Second
+)
+
+// NewElection returns an Election that uses the topic for its election.
+func NewElection(topic string) *Election { return &Election{topic: topic, holder: rand.Text()} }
+
+// will returns the will that marks the session as free. The server does not publish it while another connection has the session.
+func (e *Election) will() *mqtt.Will {
+	return &mqtt.Will{Topic: e.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true, Delay: willDelay}
+}
+
+// hold publishes that this client holds the session. It uses the session's own connection, so the message has no effect if another
+// connection has taken over the session in the meantime.
+func (e *Election) hold(_ context.Context, conn *Client) error {
+	e.known = true
+	return conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(sessionHeld + e.holder), QoS: 1, Retain: true}, nil)
+}
+
+// release publishes that the session is free. It ignores an error, since the will then frees the session.
+func (e *Election) release(conn *Client) {
+	_ = conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil)
+}
+
+// await returns when this client has won the election. The parameter "reached" is true if an earlier connection to the server succeeded.
+func (e *Election) await(ctx context.Context, link *Link, reached bool) error {
+	for backoff := (pace.Backoff{Min: shortestPause, Max: longestPause}); ; {
+		err := e.watch(ctx, link)
+		if err == nil || ctx.Err() != nil || isPermanent(err, reached) {
+			return err
+		}
+		if !pace.Sleep(ctx, backoff.Next()) {
+			return ctx.Err()
+		}
+	}
+}
+
+// backOff pauses after a connection that lasted for the time "connected" has ended. It returns false if ctx ends.
+func (e *Election) backOff(ctx context.Context, takenOver bool, connected time.Duration) bool {
+	if connected > e.pause {
+		e.backoff.Reset()
+	}
+	e.backoff.Min, e.backoff.Max = shortestPause, longestPause
+	if takenOver {
+		e.backoff.Min = takenOverPause
+	}
+	e.pause = e.backoff.Next()
+	return pace.Sleep(ctx, e.pause+mathrand.N(e.pause))
+}
+
+// watch takes part in the election, until this client wins or the connection fails. It uses a separate connection without the session.
+func (e *Election) watch(ctx context.Context, link *Link) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	messages := make(chan string)
+	o := link.Options
+	o.ClientID, o.SessionExpiry, o.Ping = "", 0, true
+	o.OnMessage = func(p *mqtt.Publish) {
+		select {
+		case messages <- string(p.Payload):
+		case <-ctx.Done():
+		}
+	}
+	conn, err := link.connect(ctx, &o)
+	if err != nil {
+		return err
+	}
+	defer conn.leave()
+	defer cancel() // must run before conn.leave, which would wait for an OnMessage that is blocked
+	subscribed := make(chan error, 1)
+	go func() { subscribed <- conn.Subscribe(ctx, e.topic, 1) }()
+	b := ballot{election: e, request: func() error {
+		return conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(requestPrefix + e.holder), QoS: 1}, nil)
+	}}
+	timeout := time.NewTicker(winnerTimeout)
+	defer timeout.Stop()
+	for !b.won {
+		var err error
+		select {
+		case err = <-subscribed:
+			if err == nil {
+				err = b.request()
+			}
+		case message := <-messages:
+			err = b.handle(message)
+		case <-timeout.C:
+			err = b.requestAgain()
+		case <-conn.Done():
+			err = conn.Err()
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		if err != nil {
+			return fmt.Errorf("watch %s: %w", e.topic, err)
+		}
+	}
+	return nil
+}
+
+// ballot holds the state that a client that wants the session has learned from the election's topic.
+type ballot struct {
+	election  *Election
+	request   func() error
+	requested bool   // this client has received its own request, so any retained message has arrived too
+	state     string // the latest "free" or "held by" message; "" if there is none
+	first     string // the first client to request the session since that message arrived; "" if there is none
+	won       bool
+}
+
+// free reports whether no other client holds the session.
+func (b *ballot) free() bool {
+	holder, held := strings.CutPrefix(b.state, sessionHeld)
+	return !held || holder == b.election.holder
+}
+
+func (b *ballot) handle(message string) error {
+	requester, isRequest := strings.CutPrefix(message, requestPrefix)
+	if !isRequest {
+		b.state, b.first = message, ""
+		if b.requested && b.free() {
+			return b.request()
+		}
+		return nil
+	}
+	if b.first == "" {
+		b.first = requester
+	}
+	if requester == b.election.holder {
+		b.requested = true
+		b.won = b.free() && b.first == requester
+		b.election.known = b.election.known || b.state != ""
+		if !b.won {
+			b.election.onStandby()
+		}
+	}
+	return nil
+}
+
+// requestAgain repeats the request if the session is still free although the winner has had time to connect.
+func (b *ballot) requestAgain() error {
+	if !b.requested || !b.free() {
+		return nil
+	}
+	b.first = ""
+	return b.request()
+}
+
+// Forget deletes a persistent session with its queued messages, and the retained message on its election's topic.
+func Forget(ctx context.Context, link Link, clientID, topic string) error {
+	o := link.Options
+	o.ClientID = clientID
+	conn, err := link.connect(ctx, &o)
+	if err != nil {
+		return err
+	}
+	defer conn.leave()
+	return conn.Publish(ctx, topic, nil, 1, true)
+}

@@ -1,0 +1,128 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// ClaimKeepAlive is the usual keep alive of a connection that claims, in seconds. The lease is twice as long.
+const ClaimKeepAlive = 5
+
+// Claim is a name that a connection holds.
+type Claim struct {
+	Token uint64
+	// Context ends when the claim is lost or released. Its cause says why.
+	Context context.Context
+	// Grace is how long the holder may take to stop its work after Context has ended, if the lease is the default one.
+	Grace time.Duration
+
+	filter string
+	inLine bool // the SUBSCRIBE was granted
+	conn   *Client
+	end    context.CancelCauseFunc
+	pings  sync.WaitGroup
+}
+
+// Acquire waits in line for a name until it holds it, or ctx ends. If the connection is lost meanwhile, it gets in line again. The
+// properties are those of the SUBSCRIBE. The function onWaiting, which may be nil, is called when the client has to wait. The caller must
+// release the claim, also after it was lost.
+func Acquire(ctx context.Context, link Link, name string, properties mqtt.UserProperties, onWaiting func()) (c *Claim, err error) {
+	if !topic.ValidName(name) || !topic.ValidName(topic.ClaimPrefix+name) {
+		return nil, fmt.Errorf("claim %.100q: want a name such as leader or task/7, without + and #", name)
+	}
+	err = link.attempt(ctx, func() (bool, error) {
+		c = &Claim{filter: topic.ClaimPrefix + name}
+		err := c.acquire(ctx, &link, properties, onWaiting)
+		return c.inLine, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// acquire waits in line on one connection.
+func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserProperties, onWaiting func()) (err error) {
+	held := make(chan uint64, 1)
+	o := link.Options
+	o.Agreement, o.ManualAck = true, true // messages of a resumed session stay unacknowledged
+	o.OnMessage = func(p *mqtt.Publish) {
+		var notice struct {
+			State string `json:"state"`
+			Token uint64 `json:"token"`
+		}
+		switch {
+		case p.Topic != c.filter || json.Unmarshal(p.Payload, &notice) != nil:
+		case notice.State == "held" && len(held) == 0:
+			held <- notice.Token
+		case notice.State == "waiting" && onWaiting != nil:
+			onWaiting()
+		}
+	}
+	if c.conn, err = link.connect(ctx, &o); err != nil {
+		return err
+	}
+	c.Context, c.end = context.WithCancelCause(context.Background())
+	c.Grace = c.conn.interval() / 2
+	c.pings.Go(func() { c.end(c.watch()) })
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	context.AfterFunc(c.Context, stop)
+	err = c.conn.SubscribeTo(waiting, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: c.filter}}, UserProperties: properties})
+	if c.inLine = err == nil; c.inLine {
+		select {
+		case c.Token = <-held:
+		case <-waiting.Done():
+		}
+	}
+	if waiting.Err() != nil || c.Context.Err() != nil {
+		err = cmp.Or(ctx.Err(), context.Cause(c.Context))
+	}
+	if err != nil {
+		c.end(err)
+		c.Release()
+	}
+	return err
+}
+
+// watch pings the server, and returns why the claim cannot be trusted any more. It gives up one keep alive after sending the last ping that
+// was answered, which is half of the lease. It leaves the connection open, since closing it would hand the name over at once, before the
+// holder has stopped its work.
+func (c *Claim) watch() error {
+	interval := c.conn.interval()
+	for confirmed := time.Now(); ; {
+		sent := time.Now()
+		ctx, cancel := context.WithDeadline(c.Context, confirmed.Add(interval))
+		err := c.conn.Ping(ctx)
+		cancel()
+		if err != nil {
+			return cmp.Or(c.conn.Err(), errSilent)
+		}
+		confirmed = sent
+		select {
+		case <-time.After(time.Until(sent.Add(interval / 4))):
+		case <-c.conn.Done():
+		case <-c.Context.Done():
+		}
+	}
+}
+
+// Release ends the context and gives the name up. If the claim was still held, Release waits briefly until that is ordered.
+func (c *Claim) Release() {
+	held := c.Context.Err() == nil
+	c.end(ErrClosed)
+	c.pings.Wait()
+	if held {
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+		defer cancel()
+		_ = c.conn.Unsubscribe(ctx, c.filter) // the end of the connection releases the name too
+	}
+	c.conn.leave()
+}

@@ -1,0 +1,154 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// maxIdle is how many connections a Reader keeps for later reads.
+const maxIdle = 8
+
+// Reader reads retained messages linearizably: a read sees every write that was acknowledged before it began, on any node. Each read has a
+// connection to itself.
+type Reader struct {
+	Link func() Link // returns how to make a further connection; each needs its own client id
+
+	mu     sync.Mutex
+	idle   []*reading // guarded by mu
+	closed bool       // guarded by mu
+}
+
+// reading is a connection of a Reader.
+type reading struct {
+	conn     *Client
+	complete chan struct{} // capacity 1: the snapshot's marker has arrived
+
+	mu    sync.Mutex
+	id    uint32                  // the present read's subscription identifier, which tells its messages from earlier ones; guarded by mu
+	found map[string]mqtt.Publish // by topic; nil outside a read; guarded by mu
+}
+
+// CheckReadable refuses a filter whose subscription would take messages or a claim away from others.
+func CheckReadable(filter string) error {
+	if group, _, ok := topic.Parse(filter); !ok || group != "" || topic.IsQueue(filter) || strings.HasPrefix(filter, topic.ClaimPrefix) {
+		return fmt.Errorf("%.100q: want a topic filter, and no shared subscription, queue or claim", filter)
+	}
+	return nil
+}
+
+// Read returns the retained messages that match a filter, sorted by topic, with their positions and senders among the properties.
+func (r *Reader) Read(ctx context.Context, filter string, qos byte) (found []mqtt.Publish, err error) {
+	if err := CheckReadable(filter); err != nil {
+		return nil, err
+	}
+	if c := r.take(); c != nil {
+		if found, err = c.read(ctx, filter, qos); err == nil {
+			r.keep(c)
+			return found, nil
+		}
+		c.conn.Close() // it may have been lost while it was idle, so a new connection decides
+	}
+	link := r.Link()
+	o := link.Options
+	o.Agreement, o.Ping, o.ManualAck = true, true, true
+	c := &reading{}
+	o.onMessage = c.receive
+	err = link.attempt(ctx, func() (_ bool, err error) {
+		c.complete = make(chan struct{}, 1)
+		if c.conn, err = link.connect(ctx, &o); err != nil {
+			return false, err
+		}
+		if found, err = c.read(ctx, filter, qos); err != nil {
+			c.conn.leave()
+		}
+		return false, err
+	})
+	if err == nil {
+		r.keep(c)
+	}
+	return found, err
+}
+
+func (r *Reader) take() (c *reading) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if last := len(r.idle) - 1; last >= 0 {
+		c, r.idle = r.idle[last], r.idle[:last]
+	}
+	return c
+}
+
+func (r *Reader) keep(c *reading) {
+	r.mu.Lock()
+	kept := !r.closed && len(r.idle) < maxIdle
+	if kept {
+		r.idle = append(r.idle, c)
+	}
+	r.mu.Unlock()
+	if !kept {
+		c.conn.leave()
+	}
+}
+
+// Close closes the idle connections. The others are closed when their reads end.
+func (r *Reader) Close() {
+	r.mu.Lock()
+	r.closed = true
+	r.mu.Unlock()
+	for c := r.take(); c != nil; c = r.take() {
+		c.conn.leave()
+	}
+}
+
+// read subscribes, collects messages up to the snapshot's marker, and unsubscribes.
+func (c *reading) read(ctx context.Context, filter string, qos byte) ([]mqtt.Publish, error) {
+	const maxID = 1<<28 - 1
+	found := map[string]mqtt.Publish{}
+	c.mu.Lock()
+	c.id, c.found = c.id%maxID+1, found
+	p := &mqtt.Subscribe{
+		SubscriptionID: c.id, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: qos, RetainAsPublished: true}},
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-snapshot", "1").Add(SenderProperty, "1"),
+	}
+	c.mu.Unlock()
+	if err := c.conn.SubscribeTo(ctx, p); err != nil {
+		return nil, err
+	}
+	select {
+	case <-c.complete:
+	case <-c.conn.Done():
+		return nil, c.conn.Err()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	byTopic := func(a, b mqtt.Publish) int { return strings.Compare(a.Topic, b.Topic) }
+	return slices.SortedFunc(maps.Values(found), byTopic), c.conn.Unsubscribe(ctx, filter)
+}
+
+// receive keeps the last retained message of each topic. Other messages of a resumed session stay unacknowledged.
+func (c *reading) receive(conn *Client, p *mqtt.Publish) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(p.SubscriptionIDs) > 0 {
+		conn.Ack(p.PacketID, p.QoS)
+	}
+	switch {
+	case c.found == nil:
+	case p.Topic == topic.Snapshot:
+		c.found = nil
+		c.complete <- struct{}{}
+	case !slices.Contains(p.SubscriptionIDs, c.id) || !p.Retain:
+	case len(p.Payload) == 0:
+		delete(c.found, p.Topic)
+	default:
+		p.SubscriptionIDs = nil
+		c.found[p.Topic] = *p
+	}
+}
