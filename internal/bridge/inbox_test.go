@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -23,6 +24,7 @@ type cramped struct {
 	machine   *replica.Machine
 	header    replica.Header
 	delivered []string
+	last      *replica.Message
 }
 
 func (c *cramped) Order(_ context.Context, _ fair.Key, commands ...replica.Command) (outcomes []replica.Outcome, _ error) {
@@ -32,7 +34,7 @@ func (c *cramped) Order(_ context.Context, _ fair.Key, commands ...replica.Comma
 		c.header.Number++
 		outcomes = append(outcomes, res.Outcome)
 		for _, e := range res.Effects {
-			c.delivered = append(c.delivered, e.Message.Topic)
+			c.delivered, c.last = append(c.delivered, e.Message.Topic), e.Message
 		}
 	}
 	return outcomes, nil
@@ -62,6 +64,7 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 			var batch []connector.Incoming
 			for _, name := range messages {
 				m := connector.Message{Topic: name, Payload: []byte("x"), Retain: true}
+				m.Properties = mqtt.UserProperties(nil).Add(replica.IfProperty, "4711").Add("own", "kept")
 				if strings.HasSuffix(name, "large") {
 					m.Payload = make([]byte, limits.RetainedBytes)
 				}
@@ -77,6 +80,9 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 		got := slices.DeleteFunc(slices.Clone(c.delivered), func(name string) bool { return strings.HasPrefix(name, replica.RefusedPrefix) })
 		if lost := b.cfg.Losses.Snapshot()[loss.RetainedFull].Count; fmt.Sprint(got) != "[a b c]" || len(c.delivered) != 4 || lost != 3 {
 			t.Errorf("level %d: delivered %v and told of %d losses", at, c.delivered, lost)
+		}
+		if p := string(c.last.Properties); strings.Contains(p, replica.IfProperty) || !strings.Contains(p, "kept") {
+			t.Errorf("level %d: a fetched message has the properties %q", at, p)
 		}
 	}
 }

@@ -12,6 +12,9 @@ import (
 
 // commands are one of each shape.
 var commands = []replica.Command{
+	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("p")}, Instructions: &replica.Instructions{
+		If: []replica.Condition{{Kind: replica.IfVersion, Index: 300, Number: 2}, {Kind: replica.IfClaim, Topic: "n", Token: 7}}, Once: "id", Quiet: true,
+	}},
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("p")}},
 	&replica.Publish{Connection: 1 << 40, Message: replica.Message{
 		Topic: "a/b/c", QoS: 2, Retain: true, HasExpiry: true, Expiry: 1<<32 - 1,

@@ -18,7 +18,7 @@ var scriptLimits = replica.Limits{
 	Connections: 3, Retained: 4, RetainedBytes: 1 << 20,
 	Sessions: 3, SessionBytes: 1 << 20, SessionSubscriptions: 3, SubscriptionBytes: 1 << 20,
 	Queue: 4, QueueBytes: 1 << 20, Queued: 1000, QueuedBytes: 1 << 20, Bans: 2,
-	Entries: 3, EntryBytes: 60, Replay: 2,
+	Entries: 3, EntryBytes: 60, Replay: 2, OnceIDs: 2,
 }
 
 // TestScripts plays testdata's dialogues with a machine. Go on with -update where they have to change.
@@ -129,8 +129,12 @@ func parseCommand(name string, words []string) replica.Command {
 		return e
 	case "publish":
 		p := &replica.Publish{Connection: connection, Message: parseMessage(words[0])}
-		if len(words) > 1 {
-			p.PacketID = uint16(number(words[1]))
+		for _, word := range words[1:] {
+			if word[0] <= '9' {
+				p.PacketID = uint16(number(word))
+			} else {
+				p.Instructions = withInstruction(p.Instructions, word)
+			}
 		}
 		return p
 	case "release":
@@ -198,6 +202,8 @@ func parseConnect(connection uint64, words []string) *replica.Connect {
 		case "will":
 			will := parseMessage(value)
 			c.Will = &will
+		case "if":
+			c.WillInstructions = withInstruction(c.WillInstructions, word)
 		}
 	}
 	return c
@@ -293,6 +299,7 @@ var (
 	outcomes = map[replica.Outcome]string{
 		replica.Applied: "applied", replica.Stale: "stale", replica.Full: "full", replica.Invalid: "invalid",
 		replica.Ignored: "ignored", replica.Repeated: "repeated", replica.Unknown: "unknown", replica.Refused: "refused",
+		replica.Unmet: "unmet",
 	}
 	kinds = map[replica.Kind]string{
 		replica.Deliver: "deliver", replica.Connected: "connected", replica.Superseded: "superseded",
@@ -306,7 +313,7 @@ var (
 // show prints a result: the outcome, and an indented line for each effect.
 func show(res *replica.Result) string {
 	var b strings.Builder
-	fmt.Fprintln(&b, outcomes[res.Outcome])
+	fmt.Fprintln(&b, outcomes[res.Outcome]+showAnswer(res))
 	for _, e := range res.Effects {
 		if e.Ban != nil {
 			fmt.Fprintf(&b, "  %s %s\n", kinds[e.Kind], showBan(e.Ban))
