@@ -225,6 +225,9 @@ func (in *instructed) instructions() *replica.Instructions {
 
 // readInstructions takes the instructions out of a PUBLISH. If there are any, they travel with the token from now on.
 func (u *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) error {
+	if c := u.client; c.program != nil && topic.IsForm(p.Topic) && p.Retain && len(p.Payload) == 0 && c.stillRetained(p.Topic) {
+		return nil
+	}
 	m := replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: p.Forward, Retain: p.Retain}
 	in, err := u.client.readInstructions(&m)
 	if in != nil {
@@ -277,8 +280,8 @@ type willRefusal struct{ refusal *mqtt.Error }
 func (e willRefusal) Error() string { return e.refusal.Error() }
 func (e willRefusal) Unwrap() error { return benignError(e) }
 
-// stillRetained reports whether a message is retained on a topic. A program may have left one on a topic of notices before that was
-// reserved, and must be able to delete it.
+// stillRetained reports whether a message is retained on a topic. A program may have left one on a topic form or a topic of notices
+// before these were reserved, and must be able to delete it.
 func (c *client) stillRetained(name string) (found bool) {
 	c.source.Pause()
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped

@@ -334,6 +334,11 @@ func TestNobodyPublishesNotices(t *testing.T) {
 		program.store("$foxmq/result", "", 1) // what is retained there can be deleted
 		conn.hears(k, "00 6 00:00:00")
 		p.gets()
+		k.stream.elsewhere(2, &replica.Publish{Connection: 1, Message: replica.Message{Topic: "$foxmq/first/x", Payload: []byte("x"), Retain: true}})
+		program.store("$foxmq/first/x", "", 1)
+		program.store("$foxmq/first/y", "", 1)
+		conn.hears(k, "00 8 00:00:00", "83 0")
+		p.take()
 		p.ask(1, mqtt.Subscription{Filter: "$share/g/$foxmq/presence/#"}, mqtt.Subscription{Filter: "$queue/q/$foxmq/holder/#"})
 		p.getsUntimed("SUBACK #1 8f 8f …")
 	})
