@@ -56,12 +56,12 @@ type routes struct {
 
 // hit collects a client's subscriptions that match the current message.
 type hit struct {
-	serial   uint64
-	qos      byte
-	retain   bool // some subscription has Retain As Published
-	order    bool // some subscription wants the message's stream position
-	gotEarly bool // some subscription got the message early, before it was ordered
-	ids      []uint32
+	serial    uint64
+	qos       byte
+	retain    bool // some subscription has Retain As Published
+	additions      // those of all the subscriptions
+	gotEarly  bool // some subscription got the message early, before it was ordered
+	ids       []uint32
 }
 
 // wakeEvery is the value of dispatcher.work at which the writers are woken, so that they keep up with a long batch.
@@ -232,18 +232,18 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 	if m.HasExpiry {
 		e.Expires = now + int64(m.Expiry)*second
 	}
-	var positioned []byte // the message's properties with its position added
+	var extended [4][]byte // the message's properties for each combination of additions
 	for _, c := range d.hits {
 		h := &c.routes.hit
 		if h.gotEarly && c.routes.snapshots == 0 { // a snapshot needs the message in its place
 			continue
 		}
 		var properties []byte
-		if h.order {
-			if positioned == nil {
-				positioned = at.properties(m)
+		if i := h.index(); i > 0 {
+			if extended[i] == nil {
+				extended[i] = h.properties(m, at)
 			}
-			properties = positioned
+			properties = extended[i]
 		}
 		e.Message.extras, e.QoS, e.Retain = extras(h.ids, properties), min(h.qos, m.QoS), m.Retain && h.retain
 		if e.Size = e.Message.size(); c.outbox.accepts(&e, at.index) {
@@ -272,7 +272,7 @@ func (d *dispatcher) match(c *client, s subscription) {
 	}
 	h.qos = max(h.qos, s.qos)
 	h.retain = h.retain || s.retainAsPublished
-	h.order = h.order || s.order
+	h.order, h.sender = h.order || s.order, h.sender || s.sender
 	h.gotEarly = h.gotEarly || d.gotEarly(c, s)
 	if s.id != 0 {
 		h.ids = append(h.ids, s.id)

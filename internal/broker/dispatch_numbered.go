@@ -60,11 +60,7 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 func (d *dispatcher) deliveryEntry(delivery *replica.Delivery, now int64) session.Entry[outgoing] {
 	m := delivery.Message
 	expires := d.clock.expires(m, delivery.Time, now)
-	var properties []byte
-	if delivery.Order {
-		properties = positionOfDelivery(delivery).properties(m)
-	}
-	e := entry(outgoing{message: m, extras: extras(delivery.IDs, properties)}, delivery.QoS, expires)
+	e := entry(outgoing{message: m, extras: extras(delivery.IDs, propertiesOf(delivery))}, delivery.QoS, expires)
 	e.Retain = delivery.Retain
 	e.Number, e.Numbered = delivery.Number, delivery.QoS > 0
 	return e

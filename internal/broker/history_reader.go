@@ -246,11 +246,13 @@ func (h *historyReader) scan() {
 			p := replica.Past{
 				Position: replica.Position{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
 			}
-			switch _, matches := h.reading.Match(h.client.id, &p); {
+			switch d, matches := h.reading.Match(h.client.id, &p); {
 			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now,
 				!h.client.mayReceive(item.Topic, item.Properties):
 			case !item.Erased:
-				p.Message = history.Message(item)
+				if p.Message = history.Message(item); d.Sender {
+					p.Message.Sender = &replica.Sender{User: item.User, ClientID: item.ClientID}
+				}
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
 			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // not erased, but left out by earlier settings
 				h.failed = &history.GapError{From: index, Next: index + 1}
@@ -262,7 +264,13 @@ func (h *historyReader) scan() {
 	}
 }
 
-func pastSize(p *replica.Past) int { return messageSize(p.Message) + len(p.ClientID) + entryOverhead }
+func pastSize(p *replica.Past) int {
+	size := messageSize(p.Message) + len(p.ClientID) + entryOverhead
+	if s := p.Message.Sender; s != nil {
+		size += len(s.User) + len(s.ClientID)
+	}
+	return size
+}
 
 // nextMessages removes the first messages from the batch, and returns them with the position that follows them.
 func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Start) {

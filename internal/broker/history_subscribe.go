@@ -187,7 +187,7 @@ func (q *request) suback() *mqtt.Suback {
 // subscription to live messages.
 func (d *dispatcher) subscribeHistory(q *request, p *mqtt.Subscribe, index int) bool {
 	c, s := q.client, &p.Subscriptions[index]
-	r, b := &c.routes, replica.Behind{Subscription: toReplica(s, q.order), ID: p.SubscriptionID}
+	r, b := &c.routes, replica.Behind{Subscription: q.toReplica(s), ID: p.SubscriptionID}
 	switch _, live := r.subscriptions[s.Filter]; {
 	case r.reading.Find(s.Filter) >= 0:
 	case live || q.from == nil:

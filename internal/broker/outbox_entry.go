@@ -35,10 +35,7 @@ func extras(ids []uint32, properties []byte) *entryExtras {
 
 // extras returns the entryExtras of a message for this subscription, or nil.
 func (s *subscription) extras(m *replica.Message, at position) *entryExtras {
-	var properties []byte
-	if s.order {
-		properties = at.properties(m)
-	}
+	properties := s.properties(m, at)
 	if s.id == 0 {
 		return extras(nil, properties)
 	}

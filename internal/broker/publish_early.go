@@ -58,7 +58,7 @@ func (u *publisher) deliverEarly(f *trackedPublish) error {
 	}
 	m := u.publish.Message
 	u.detach(&m)
-	m.QoS = 0
+	m.QoS, m.Sender = 0, &replica.Sender{User: c.shownUser(), ClientID: c.id}
 	m.Properties = slices.Concat(m.Properties, unorderedProperty)
 	c.source.Pause()
 	return c.broker.config.State.Do(func(*replica.Machine) { c.broker.deliverUnordered(f, &m) })

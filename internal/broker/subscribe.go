@@ -15,8 +15,8 @@ type subscription struct {
 	qos               byte
 	noLocal           bool
 	retainAsPublished bool
-	order             bool   // messages come with their position in the stream
-	earlyCount        uint64 // how many messages the node had delivered unordered (without a quorum) when the subscription began
+	additions
+	earlyCount uint64 // how many messages the node had delivered unordered (without a quorum) when the subscription began
 }
 
 // onSubscribe handles SUBSCRIBE. Local subscriptions, which only this node keeps, begin after the client's earlier publishes have been
@@ -43,6 +43,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		}
 		q.codes[i] = code
 	}
+	q.sender = q.switchedOn(p, replica.SenderProperty)
 	q.wantHistory(p)
 	if err := q.wantSnapshots(p); err != nil {
 		return err
@@ -69,7 +70,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		replicated: func(indexes []int) replica.Command {
 			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from}
 			for _, i := range indexes {
-				cmd.Subscriptions = append(cmd.Subscriptions, toReplica(&p.Subscriptions[i], q.order))
+				cmd.Subscriptions = append(cmd.Subscriptions, q.toReplica(&p.Subscriptions[i]))
 				if q.joins(p.Subscriptions[i].Filter) && q.from == nil {
 					cmd.Queues = q.readTerms(p)
 				}
@@ -80,10 +81,10 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 }
 
 // toReplica converts a subscription for the state machine.
-func toReplica(s *mqtt.Subscription, order bool) replica.Subscription {
+func (q *request) toReplica(s *mqtt.Subscription) replica.Subscription {
 	return replica.Subscription{
 		Filter: s.Filter, QoS: s.QoS, NoLocal: s.NoLocal, RetainAsPublished: s.RetainAsPublished, RetainHandling: s.RetainHandling,
-		Order: order,
+		Order: q.order, Sender: q.sender,
 	}
 }
 
@@ -125,7 +126,7 @@ func (c *client) maySubscribe(filter string, qos byte) bool {
 }
 
 func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
-	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, order: q.order}
+	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, additions: additions{q.order, q.sender}}
 }
 
 // subscribe makes local subscriptions for the packet's filters at the given indexes. The last argument, index, is the current position in

@@ -19,6 +19,7 @@ type request struct {
 	unapplied     int               // commands for q.ordered that were not applied yet; owned by the apply goroutine
 	isUnsubscribe bool              // the packet is an UNSUBSCRIBE
 	order         bool              // the user property foxmq-order asks for the position of each message
+	sender        bool              // the user property foxmq-sender asks for the publisher of each message
 	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
 	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from

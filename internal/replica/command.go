@@ -104,6 +104,7 @@ type Subscription struct {
 	NoLocal           bool // not allowed for a shared subscription [MQTT-3.8.3-4]
 	RetainAsPublished bool
 	Order             bool // send each message with its Position; only from level.Queues on
+	Sender            bool // send each message with its Sender; only from level.Shares on
 	RetainHandling    byte // 0: send retained messages; 1: only if the subscription is new; 2: do not
 }
 

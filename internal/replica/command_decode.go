@@ -196,7 +196,7 @@ const maxSubscriptionID = 268_435_455
 
 func (d *decoder) subscription() Subscription {
 	filter, shared := d.filter()
-	options := d.flags(optionsEnd)
+	options := d.Byte()
 	s := Subscription{
 		Filter:            filter,
 		QoS:               options & 3,
@@ -204,8 +204,9 @@ func (d *decoder) subscription() Subscription {
 		RetainAsPublished: options&optionRetainAsPublished != 0,
 		RetainHandling:    options / optionRetainHandling & 3,
 		Order:             options&optionOrder != 0,
+		Sender:            options&optionSender != 0,
 	}
-	if s.Order && d.level < level.Queues || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
+	if s.Order && d.level < level.Queues || s.Sender && d.level < level.Shares || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
 		d.Fail("subscription options")
 	}
 	return s

@@ -77,8 +77,8 @@ const (
 	optionNoLocal = 1 << (iota + 2)
 	optionRetainAsPublished
 	optionRetainHandling
-	optionOrder = optionRetainHandling << 2
-	optionsEnd  = optionOrder << 1
+	optionOrder  = optionRetainHandling << 2
+	optionSender = optionOrder << 1
 )
 
 // Append appends the header's encoding.
@@ -147,7 +147,7 @@ func (s *Subscription) append(dst []byte) []byte {
 	dst = appendString(dst, s.Filter)
 	return append(dst, s.QoS|s.RetainHandling*optionRetainHandling|
 		bit(s.NoLocal, optionNoLocal)|bit(s.RetainAsPublished, optionRetainAsPublished)|
-		bit(s.Order, optionOrder))
+		bit(s.Order, optionOrder)|bit(s.Sender, optionSender))
 }
 
 // Append implements Command.

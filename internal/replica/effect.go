@@ -86,6 +86,7 @@ type Delivery struct {
 	QoS      byte     // QoS to send it with
 	Retain   bool     // RETAIN flag to send it with
 	Order    bool     // the client asked to get each message's position in the stream
+	Sender   bool     // the client asked to get each message's sender
 	Queue    string   // the work queue that it comes from, with topic.DeadSuffix for a dead letter; else ""
 	Position Position
 }

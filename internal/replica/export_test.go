@@ -153,13 +153,13 @@ func (d *stateDigest) session(s *session) {
 		d.text(c.sub.filter)
 		d.text(c.after)
 		d.numbers(c.index, c.next, c.end, uint64(c.options.id), uint64(c.options.qos))
-		d.bits(c.options.noLocal, c.options.order)
+		d.bits(c.options.noLocal, c.options.order, c.options.sender)
 	}
 }
 
 func (d *stateDigest) subscription(s subscriptionOptions) {
 	d.numbers(uint64(s.id), uint64(s.qos))
-	d.bits(s.noLocal, s.retainAsPublished, s.order)
+	d.bits(s.noLocal, s.retainAsPublished, s.order, s.sender)
 }
 
 func (d *stateDigest) queue(q *queue) {
@@ -169,7 +169,7 @@ func (d *stateDigest) queue(q *queue) {
 		for _, id := range p.ids() {
 			d.numbers(uint64(id))
 		}
-		d.bits(p.retain, p.received, p.replayed, p.order)
+		d.bits(p.retain, p.received, p.replayed, p.order, p.sender)
 		d.numbers(p.body.position.Index, uint64(p.body.position.Gaps), uint64(p.body.position.Number))
 		d.text(p.group())
 		d.message(p.body.message)

@@ -88,7 +88,7 @@ func (r Reading) Match(client string, p *Past) (d Delivery, ok bool) {
 			continue
 		}
 		ok, d.QoS = true, max(d.QoS, min(b.QoS, p.Message.QoS))
-		d.Retain, d.Order = d.Retain || b.RetainAsPublished && p.Message.Retain, d.Order || b.Order
+		d.Retain, d.Order, d.Sender = d.Retain || b.RetainAsPublished && p.Message.Retain, d.Order || b.Order, d.Sender || b.Sender
 		if b.ID != 0 {
 			d.IDs = append(d.IDs, b.ID)
 		}

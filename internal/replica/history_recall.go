@@ -78,7 +78,7 @@ func (m *Machine) grantFrom(s *session, want *Subscription, id uint32, from Star
 		}
 		m.setReading(s, reading.With(Behind{Subscription: *want, From: from}))
 	}
-	m.setSubscription(s, want.Filter, subscriptionOptions{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order})
+	m.setSubscription(s, want.Filter, want.options(id))
 	return mqtt.ReasonCode(want.QoS)
 }
 
@@ -166,7 +166,7 @@ func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
 		if !ok {
 			continue
 		}
-		p := pending{body: m.newBody(d.Message, d.Time, d.Position), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order}
+		p := pending{body: m.newBody(d.Message, d.Time, d.Position), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order, sender: d.Sender}
 		if p.qos > 0 && !m.fits(s, p.body, p.ownBytes()) {
 			b.reading = b.reading.Moved(messages[i].Start())
 			return false

@@ -94,6 +94,7 @@ type match struct {
 	qos    byte
 	retain bool // one of them has Retain As Published
 	order  bool // one of them requests the message's position
+	sender bool // one of them requests its sender
 	ids    []uint32
 }
 
@@ -114,7 +115,7 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 	}
 	h.qos = max(h.qos, sub.qos)
 	h.retain = h.retain || sub.retainAsPublished
-	h.order = h.order || sub.order
+	h.order, h.sender = h.order || sub.order, h.sender || sub.sender
 	if sub.id != 0 {
 		h.ids = append(h.ids, sub.id)
 	}
@@ -159,7 +160,7 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	for _, s := range g.sessions {
 		h := &s.match
 		slices.Sort(h.ids)
-		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}
+		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order, sender: h.sender}
 		if s.bookmark != nil && m.fallBehind(s, &p) {
 			m.overflow(s, res)
 		} else {

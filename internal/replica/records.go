@@ -88,6 +88,7 @@ const (
 	queuedReceived
 	queuedReplayed
 	queuedOrder
+	queuedSender
 	queuedEnd
 )
 
@@ -208,7 +209,7 @@ func (p *page) appendValue(dst []byte) []byte {
 
 func (p *pending) flags() byte {
 	return p.qos | bit(p.retain, queuedRetain) | bit(p.received, queuedReceived) | bit(p.replayed, queuedReplayed) |
-		bit(p.order, queuedOrder)
+		bit(p.order, queuedOrder) | bit(p.sender, queuedSender)
 }
 
 func (p *pending) appendIDs(dst []byte) []byte {

@@ -51,10 +51,11 @@ func (l *loader) block() record {
 func (l *loader) flags() pending {
 	flags := l.decoder.flags(queuedEnd)
 	p := pending{
-		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0,
+		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0, sender: flags&queuedSender != 0,
 		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
 	}
 	l.check(!p.order || l.machine.level >= level.Queues, "order below its level")
+	l.check(!p.sender || l.machine.level >= level.Shares, "sender below its level")
 	l.check(p.qos == 1 && !p.received || p.qos == 2, "QoS")
 	return p
 }

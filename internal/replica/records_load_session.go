@@ -112,7 +112,7 @@ func (l *loader) subscription() record {
 	h.id = d.uint32()
 	l.check(h.id <= maxSubscriptionID, "subscription identifier")
 	sub := d.subscription()
-	h.filter, h.qos, h.noLocal, h.retainAsPublished, h.order = sub.Filter, sub.QoS, sub.NoLocal, sub.RetainAsPublished, sub.Order
+	h.filter, h.subscriptionOptions = sub.Filter, sub.options(h.id)
 	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "place among members")
 	if d.Err != nil {
 		return nil

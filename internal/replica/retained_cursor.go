@@ -74,7 +74,7 @@ func (c *cursor) appendKey(dst []byte) []byte {
 func (c *cursor) appendValue(dst []byte) []byte {
 	o := c.options
 	dst = appendNumbers(dst, c.sub.session.createdAt, c.index, c.next, c.end, uint64(o.id))
-	s := Subscription{Filter: c.sub.filter, QoS: o.qos, NoLocal: o.noLocal, Order: o.order}
+	s := Subscription{Filter: c.sub.filter, QoS: o.qos, NoLocal: o.noLocal, Order: o.order, Sender: o.sender}
 	return appendString(s.append(dst), c.after)
 }
 
@@ -83,7 +83,7 @@ func (l *loader) cursor() record {
 	s := l.sessionRef()
 	c := &cursor{index: l.pastIndex(), next: d.Uvarint(), end: d.Uvarint()}
 	id, sub := d.uint32(), d.subscription()
-	c.options = subscriptionOptions{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order}
+	c.options = subscriptionOptions{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order, sender: sub.Sender}
 	c.after = string(d.Block(math.MaxUint16))
 	l.check(id <= maxSubscriptionID, "subscription identifier")
 	if !l.check(l.machine.level >= level.Queues, "cursor below its level") {

@@ -112,7 +112,10 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 		if e.Index > c.index || c.options.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
 			return true
 		}
-		p := pending{body: m.bodyOf(e), via: via, qos: min(c.options.qos, e.Message.QoS), retain: true, order: c.options.order, replayed: true}
+		p := pending{
+			body: m.bodyOf(e), via: via, qos: min(c.options.qos, e.Message.QoS), retain: true, replayed: true,
+			order: c.options.order, sender: c.options.sender,
+		}
 		sent := m.sendRetained(c, p, res)
 		if m.level < level.Queues {
 			return true

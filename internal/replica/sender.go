@@ -6,6 +6,13 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
+// A SUBSCRIBE with the user property SenderProperty gets each message with the other two.
+const (
+	SenderProperty       = "foxmq-sender"
+	SenderUserProperty   = "foxmq-sender-user"
+	SenderClientProperty = "foxmq-sender-client"
+)
+
 // Sender identifies the connection that published a message. It is immutable, and all messages of a connection share it.
 type Sender struct {
 	User      string // "" for an anonymous client, a program or a bridge

@@ -10,6 +10,7 @@ type pending struct {
 	qos      byte
 	retain   bool
 	order    bool
+	sender   bool
 	received bool // PUBREC was received
 	replayed bool // it is a retained message for a new subscription
 }
@@ -24,7 +25,8 @@ type numbered struct {
 func (p *pending) delivery(number uint64) *Delivery {
 	b := p.body
 	return &Delivery{
-		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Order: p.order, Position: b.position,
+		Message: b.message, Number: number, Time: b.time, IDs: p.ids(), QoS: p.qos, Retain: p.retain, Position: b.position,
+		Order: p.order, Sender: p.sender,
 	}
 }
 

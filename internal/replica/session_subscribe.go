@@ -15,6 +15,17 @@ type subscriptionOptions struct {
 	noLocal           bool
 	retainAsPublished bool
 	order             bool
+	sender            bool
+}
+
+// options returns the options of the subscription with the given subscription identifier.
+func (s *Subscription) options(id uint32) subscriptionOptions {
+	return subscriptionOptions{id, s.QoS, s.NoLocal, s.RetainAsPublished, s.Order, s.Sender}
+}
+
+// on returns the subscription that has these options and the given filter.
+func (o *subscriptionOptions) on(filter string) Subscription {
+	return Subscription{Filter: filter, QoS: o.qos, NoLocal: o.noLocal, RetainAsPublished: o.retainAsPublished, Order: o.order, Sender: o.sender}
 }
 
 // storedSubscription is a session's subscription in the state.
@@ -73,8 +84,7 @@ func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay boo
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	}
-	sub := subscriptionOptions{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order}
-	m.setSubscription(s, want.Filter, sub)
+	m.setSubscription(s, want.Filter, want.options(id))
 	if replays {
 		m.startReplay(s.subscriptions[want.Filter], left, res)
 	}
@@ -190,6 +200,6 @@ func (m *Machine) Shares(client string) (filters []string) {
 // subscription identifier. The Filter field is not set.
 func (m *Machine) Matching(topic string, f func(client string, id uint32, s Subscription)) {
 	m.sessions.filters.Match(topic, func(s *session, sub subscriptionOptions) {
-		f(s.client, sub.id, Subscription{QoS: sub.qos, NoLocal: sub.noLocal, RetainAsPublished: sub.retainAsPublished, Order: sub.order})
+		f(s.client, sub.id, sub.on(""))
 	})
 }

@@ -163,7 +163,8 @@ func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 
 func (m *Machine) sendToMember(g *group, to *storedSubscription, b *body, res *Result) {
 	m.send(to.session, pending{
-		body: b, via: to.via(g.name), qos: min(to.qos, b.message.QoS), retain: to.retainAsPublished && b.message.Retain, order: to.order,
+		body: b, via: to.via(g.name), qos: min(to.qos, b.message.QoS), retain: to.retainAsPublished && b.message.Retain,
+		order: to.order, sender: to.sender,
 	}, res)
 }
 

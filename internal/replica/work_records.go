@@ -38,6 +38,7 @@ func (l *loader) workQueue() record {
 const (
 	workerRetainAsPublished = 1 << (iota + 1)
 	workerOrder
+	workerSender
 	workerEnd
 )
 
@@ -47,14 +48,17 @@ func (w *worker) appendKey(dst []byte) []byte {
 
 func (w *worker) appendValue(dst []byte) []byte {
 	dst = appendNumbers(appendString(dst, w.lane.name), w.session.createdAt, w.servedAt, uint64(w.window), uint64(w.id))
-	return append(dst, w.qos|bit(w.retainAsPublished, workerRetainAsPublished)|bit(w.order, workerOrder))
+	return append(dst, w.qos|bit(w.retainAsPublished, workerRetainAsPublished)|bit(w.order, workerOrder)|bit(w.sender, workerSender))
 }
 
 func (l *loader) worker() record {
 	d := &l.decoder
 	w := &worker{lane: l.lane(), session: l.sessionRef(), servedAt: d.Uvarint(), window: d.uint16()}
 	id, flags := d.uint32(), d.flags(workerEnd)
-	w.subscriptionOptions = subscriptionOptions{id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0}
+	w.subscriptionOptions = subscriptionOptions{
+		id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0, sender: flags&workerSender != 0,
+	}
+	l.check(!w.sender || l.machine.level >= level.Shares, "sender below its level")
 	if !l.check(w.window > 0 && id <= maxSubscriptionID, "options of a queue's member") ||
 		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0, "a member that its queue cannot have") {
 		return nil

@@ -24,7 +24,7 @@ func (w *worker) Before(other *worker) bool { return w.servedAt < other.servedAt
 
 func (w *worker) view() Subscription {
 	filter := topic.QueuePrefix + w.lane.name + "/" + w.lane.queue.filter
-	return Subscription{Filter: filter, QoS: w.qos, RetainAsPublished: w.retainAsPublished, Order: w.order}
+	return w.on(filter)
 }
 
 // sessionWork holds a session's memberships in work queues, and its jobs. The session keeps its jobs after an UNSUBSCRIBE, but not after
@@ -76,7 +76,7 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 		w = &worker{lane: l, session: s}
 		m.addWorker(w)
 	}
-	w.subscriptionOptions = subscriptionOptions{id: c.ID, qos: min(want.QoS, 1), retainAsPublished: want.RetainAsPublished, order: want.Order}
+	w.subscriptionOptions = subscriptionOptions{id: c.ID, qos: min(want.QoS, 1), retainAsPublished: want.RetainAsPublished, order: want.Order, sender: want.Sender}
 	w.window = c.Queues.Window
 	m.moveToBack(w)
 	m.updateReady(w)
