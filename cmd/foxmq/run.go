@@ -98,7 +98,8 @@ func configure(o *foxmq.Options, settings *pflag.FlagSet, args []string) error {
 
 // unusedVariables returns an error for each variable FOXMQ_… that no command reads.
 func unusedVariables(settings *pflag.FlagSet) []error {
-	return config.UnknownVariables(settings, os.Environ(), "server", "username", "password", "cafile", "timeout", "live", "admin-ca-file")
+	return config.UnknownVariables(settings, os.Environ(),
+		"claim-name", "claim-token", "server", "username", "password", "cafile", "timeout", "live", "admin-ca-file")
 }
 
 // hintOnAccess adds a hint to an error about a file or directory that the node may not use.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -33,6 +34,13 @@ type Publish struct {
 	QoS        byte               `json:"qos,omitzero" jsonschema:"towards subscribers; the answer waits for the order at any QoS"`
 	Retain     bool               `json:"retain,omitzero"`
 	Properties inspect.Properties `json:"properties,omitzero"`
+
+	If     []string  `json:"if,omitempty" jsonschema:"conditions, such as absent or a version; unless all hold, the answer is 409"`
+	Once   string    `json:"once,omitzero" jsonschema:"an ID; another message with it within two minutes has no effect"`
+	Delay  string    `json:"delay,omitzero" jsonschema:"publish it this much later, such as 90s"`
+	At     time.Time `json:"at,omitzero" jsonschema:"publish it at this time"`
+	Timer  string    `json:"timer,omitzero" jsonschema:"names a delayed message, which replaces a waiting one of that name"`
+	Cancel string    `json:"cancel,omitzero" jsonschema:"remove the waiting message of this name, and publish nothing"`
 }
 
 // Published is the result of publishing a message.
@@ -109,6 +117,16 @@ func publishError(err error) error {
 	if !ok {
 		return notOrdered(err)
 	}
+	if refused.Failed != "" {
+		unmet := &Error{Status: http.StatusConflict, Code: "CONDITION_FAILED", Message: refused.Reason, Failed: refused.Failed}
+		if refused.Found.Index > 0 {
+			unmet.Version = refused.Found.String()
+		}
+		return unmet
+	}
+	if refused.Reason != "" {
+		return refusal(http.StatusBadRequest, "REFUSED", "refused: %s (0x%02X): %s", refused.Code, byte(refused.Code), refused.Reason)
+	}
 	status := http.StatusBadRequest
 	if refused.Code == mqtt.QuotaExceeded {
 		status = http.StatusServiceUnavailable
@@ -140,8 +158,19 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 		err = errors.New("qos: want 0, 1 or 2")
 	case !mqtt.FitsPayload(p.Forward, p.Payload):
 		err = errors.New("payload: want UTF-8, as payload_format_indicator says")
+	default:
+		err = m.instruct(&p)
 	}
 	return p, err
+}
+
+// instruct adds the message's conditions, ID and timer to its packet.
+func (m *Publish) instruct(p *mqtt.Publish) (err error) {
+	in := client.Instructions{If: m.If, Once: m.Once, At: m.At, Timer: m.Timer, Cancel: m.Cancel}
+	if in.Delay, err = time.ParseDuration(cmp.Or(m.Delay, "0")); err != nil {
+		return errors.New("delay: want a duration such as 90s or 1h30m")
+	}
+	return in.AddTo(p)
 }
 
 // encodeProperties checks properties and returns them in MQTT's encoding.

@@ -4,20 +4,28 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 type topicPath struct {
 	Topic string `path:"topic"`
 }
 
+type retainedRead struct {
+	topicPath
+	Latest bool `query:"latest" jsonschema:"wait until this node has all that any node has acknowledged, as foxmq get does"`
+}
+
 func (s *Server) retainedRoutes() []route {
 	return routesIf(s.cfg.Cluster != nil,
 		operation("GET /v1/retained", tokens.Viewer, "Retained messages, by topic", s.listRetained),
-		operation("GET /v1/retained/{topic...}", tokens.Viewer, "A retained message with its whole payload", s.showRetained),
+		operation("GET /v1/retained/{topic...}", tokens.Viewer, "A retained message with its whole payload", s.readRetained),
 		operation("DELETE /v1/retained/{topic...}", tokens.Administrator,
 			"Delete a retained message by publishing an empty one, which subscribers get", s.deleteRetained),
 		operation("GET /v1/topics", tokens.Viewer, "One level of the tree of retained topics", s.listTopics),
@@ -32,6 +40,19 @@ func (s *Server) listRetained(ctx context.Context, q *inspect.RetainedQuery) (in
 func (s *Server) listTopics(ctx context.Context, q *inspect.TopicQuery) (inspect.Scroll[inspect.Branch], error) {
 	q.Visible = seesPayloads(ctx)
 	return s.cfg.Cluster.Topics(ctx, q)
+}
+
+func (s *Server) readRetained(ctx context.Context, in *retainedRead) (inspect.Message, error) {
+	if in.Latest && s.cfg.Dial != nil && topic.ValidName(in.Topic) && client.CheckReadable(in.Topic) == nil {
+		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
+		defer cancel()
+		reader := client.Reader{Link: s.link}
+		defer reader.Close()
+		if _, err := reader.Read(ctx, in.Topic, 0); err != nil { // afterwards this node's state is at least as new as the snapshot
+			return inspect.Message{}, fmt.Errorf("cannot tell the latest message: %w", err)
+		}
+	}
+	return s.showRetained(ctx, &in.topicPath)
 }
 
 func (s *Server) showRetained(ctx context.Context, in *topicPath) (inspect.Message, error) {

@@ -145,6 +145,8 @@ type Error struct {
 	Message   string `json:"message" jsonschema:"the cause and the remedy"`
 	Released  string `json:"error,omitzero" jsonschema:"the message again, on the routes of the first release"`
 	TokenFile string `json:"token_file,omitzero" jsonschema:"with 401 on loopback: where the node keeps its own token"`
+	Failed    string `json:"failed,omitzero" jsonschema:"with CONDITION_FAILED: the first condition that does not hold"`
+	Version   string `json:"version,omitzero" jsonschema:"with CONDITION_FAILED: the version that is retained on its topic"`
 }
 
 func (e *Error) Error() string { return e.Message }

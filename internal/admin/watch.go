@@ -13,7 +13,6 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -26,12 +25,13 @@ type watchQuery struct {
 	Filter   string `query:"filter" default:"#"`
 	Retained bool   `query:"retained" jsonschema:"begin with the retained messages"`
 	Rate     int    `query:"rate" default:"100" from:"1" to:"100000" jsonschema:"messages a second; an event named skipped counts the others"`
+	Sender   bool   `query:"sender" jsonschema:"name each message's publisher; needs machine level 7"`
 	inspect.Payloads
 }
 
-// Check refuses shared subscriptions and queues, since watching them would take messages away from their real subscribers.
+// Check refuses shared subscriptions, queues and claims, since watching them would take messages or a name away from clients.
 func (q *watchQuery) Check() error {
-	if group, _, ok := topic.Parse(q.Filter); !ok || group != "" || topic.IsQueue(q.Filter) {
+	if client.CheckReadable(q.Filter) != nil {
 		return inspect.ErrFilter
 	}
 	return nil
@@ -56,7 +56,11 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	if q.Retained {
 		filter.RetainHandling = 0
 	}
-	feed := client.NewSubscriber(s.link(), client.Feed{Filters: []mqtt.Subscription{filter}, Positions: true})
+	wanted := client.Feed{Filters: []mqtt.Subscription{filter}, Positions: true}
+	if q.Sender {
+		wanted.Properties = wanted.Properties.Add(client.SenderProperty, "1")
+	}
+	feed := client.NewSubscriber(s.link(), wanted)
 	defer feed.Close()
 	select {
 	case <-feed.Ready():
@@ -110,9 +114,16 @@ func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscr
 }
 
 func (q *watchQuery) show(p *mqtt.Publish) inspect.Message {
+	var from *client.Sender
+	if q.Sender {
+		from = client.TakeSender(p)
+	}
 	f, _ := mqtt.ParseForward(p.Forward) // the decoder has checked the properties
 	at := client.TakePosition(&f)
 	shown := q.Show(&replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: f.Append(nil), Expiry: p.Expiry, Retain: p.Retain})
 	shown.Index, shown.Time = at.Index, at.Time
+	if from != nil {
+		shown.From, shown.FromUser = from.ClientID, from.User
+	}
 	return shown
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // Position locates a message in the stream of all messages. It is zero if unknown: a server in another process reports it only with
@@ -65,7 +66,7 @@ type bookmark struct {
 // hasPosition reports whether a message shows how far the subscriber has read. Direct messages to a client ($to/<client id>) do not,
 // because they are delivered ahead of older messages from the history.
 func hasPosition(p *mqtt.Publish) bool {
-	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/")
+	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/") && !topic.IsNotice(p.Topic)
 }
 
 // setProgress moves the bookmark to the position in a progress message.

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -44,6 +45,14 @@ func (p *Parts) Configure(cfg *admin.Config) {
 	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers}, p.Users.Files, p.may
 	cfg.Level, cfg.Found, cfg.Changes = levels{p}, p.Node.Found, changes{p}
 	cfg.History, cfg.Backup = keptStream{p}, p.backup
+	cfg.CancelTimer = p.cancelTimer
+}
+
+func (p *Parts) cancelTimer(ctx context.Context, id uint64) (replica.Outcome, error) {
+	if p.Node.Node().Level() < level.Shares {
+		return replica.Unknown, nil // there are no timers yet
+	}
+	return p.order(ctx, &replica.CancelTimer{ID: id})
 }
 
 // order submits a command, and returns its outcome once this node has applied it.

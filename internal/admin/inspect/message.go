@@ -22,6 +22,8 @@ type Message struct {
 	Index      uint64     `json:"index,omitzero" jsonschema:"its place in the stream, if that is known"`
 	Time       time.Time  `json:"publish_at,omitzero" jsonschema:"its consensus time, if that is known"`
 	From       string     `json:"from_clientid,omitzero" jsonschema:"who has published a retained message"`
+	FromUser   string     `json:"from_username,omitzero" jsonschema:"that client's user, if it is known"`
+	Version    string     `json:"version,omitzero" jsonschema:"of a retained message, for conditions"`
 	ExpiresAt  time.Time  `json:"expires_at,omitzero" jsonschema:"when a retained message expires"`
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -108,6 +109,10 @@ func retainedAt(m *replica.Machine, name string) (replica.Retained, bool) {
 func (c *Cluster) showRetained(r *replica.Retained, p Payloads) Message {
 	shown := p.Show(r.Message)
 	shown.Index, shown.Time, shown.From = r.Index, time.Unix(0, r.Time+r.Gaps).UTC(), r.ClientID
+	shown.Version = history.MessageID{Index: r.Index, Number: r.Number}.String()
+	if r.Message.Sender != nil {
+		shown.FromUser = r.Message.Sender.User
+	}
 	if r.Message.HasExpiry {
 		shown.ExpiresAt = c.expiry(r)
 	}

@@ -1,0 +1,35 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// CancelTimer removes a timer, and returns the outcome once that is applied. It must be safe for concurrent use.
+type CancelTimer func(ctx context.Context, id uint64) (replica.Outcome, error)
+
+type timerID struct {
+	ID uint64 `path:"id" jsonschema:"as GET /v1/timers lists it"`
+}
+
+func (s *Server) agreementRoutes() []route {
+	return routesIf(s.cfg.Cluster != nil && s.cfg.CancelTimer != nil,
+		operation("GET /v1/timers", tokens.Viewer, "Delayed messages, the earliest first", s.listTimers),
+		operation("DELETE /v1/timers/{id}", tokens.Administrator, "Remove a delayed message", ordered(s.cancelTimer)),
+	)
+}
+
+func (s *Server) listTimers(_ context.Context, q *inspect.TimerQuery) (inspect.TimerList, error) {
+	return s.cfg.Cluster.Timers(q)
+}
+
+func (s *Server) cancelTimer(ctx context.Context, in *timerID) (none, error) {
+	outcome, err := s.cfg.CancelTimer(ctx, in.ID)
+	if err == nil && outcome != replica.Applied {
+		err = notFound("there is no such timer; it may have fired")
+	}
+	return none{}, err
+}
