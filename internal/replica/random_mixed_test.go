@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -53,6 +54,9 @@ func (x *mixture) connect(id string) replica.Command {
 		c.User = oneOf(x, "", "ann", "ann", "ann", "ben", strings.Repeat("é", 200))
 	}
 	c.Bound = x.m.Level() >= level.Shares && x.oneIn(8)
+	if c.Will != nil {
+		c.WillInstructions = x.timer()
+	}
 	return c
 }
 
@@ -61,6 +65,7 @@ func (x *mixture) subscribe(conn uint64) replica.Command {
 	for range 1 + x.IntN(3) {
 		s.Subscriptions = append(s.Subscriptions, replica.Subscription{
 			Filter: x.filter(), QoS: byte(x.IntN(3)), RetainHandling: oneOf[byte](x, 0, 0, 1, 2), Order: x.risen() && x.oneIn(2),
+			Sender: x.m.Level() >= level.Shares && x.oneIn(2),
 		})
 	}
 	switch {
@@ -110,7 +115,16 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 	case n < 19 && len(c.numbers) > 0:
 		return x.ack(c)
 	}
-	return &replica.Publish{Connection: conn, Message: *x.message()}
+	return &replica.Publish{Connection: conn, Message: *x.message(), Instructions: x.timer()}
+}
+
+// timer now and then returns the instructions to set or cancel a timer.
+func (x *mixture) timer() *replica.Instructions {
+	if x.m.Level() < level.Shares || !x.oneIn(4) {
+		return nil
+	}
+	t := replica.Timer{Name: oneOf(x, "", "n"), Delay: oneOf(x, 0, time.Second, time.Hour)}
+	return &replica.Instructions{Timer: oneOf(x, &t, &t, &t, &replica.Timer{Name: "n", Cancel: true})}
 }
 
 func (x *mixture) step() {

@@ -166,6 +166,11 @@ var ways = []way{
 		n.publish(2, message("t"))
 		n.connect(mqtt.Connect{ClientID: "truck", Username: "guest", SessionExpiry: 600})
 	}},
+	{"a banned client's timer", loss.TimerDropped, truck, 1, func(n *node) {
+		c := n.connect(persistent)
+		c.Expect("PUBACK", message("$foxmq/delay/3/t"))
+		n.ask("POST", "/v1/bans", map[string]string{"kind": "user", "value": "fleet"})
+	}},
 	{"an absent recipient", loss.RecipientAbsent, loss.Owner{Kind: loss.Client, Name: "truck"}, 1, func(n *node) {
 		n.connect(mqtt.Connect{ClientID: "sender"}).Expect("PUBACK 10", message("$to/truck"))
 	}},
