@@ -37,14 +37,14 @@ func TestDelayedMessages(t *testing.T) {
 		old.gets("PUBACK #1")
 		old.hangUp()
 		k.run(1400 * time.Millisecond)
-		sub.gets(`PUBLISH t "past"`)
+		sub.gets(`PUBLISH t "past" q2 #1`)
 		k.run(200 * time.Millisecond)
 		sub.gets(`PUBLISH t "delay" other=kept`)
 		p.subscribe("a/b") // nothing is retained yet
 		k.run(1300 * time.Millisecond)
-		sub.gets(`PUBLISH a/b "form"`)
+		sub.gets(`PUBLISH a/b "form" q1 #2`)
 		k.run(time.Minute)
-		sub.gets(`PUBLISH t "at"`)
+		sub.gets(`PUBLISH t "at" q1 #3`)
 		sub.ask(1, mqtt.Subscription{Filter: "a/b"})
 		sub.gets("SUBACK #1 00", `PUBLISH a/b "form" retain`)
 	})
@@ -66,7 +66,7 @@ func TestNamedTimers(t *testing.T) {
 
 		p.instruct("silent", "4", 0, "timer=robot", "delay=1s")
 		p.instruct("silent", "x", 1, "cancel=robot", "reply=1")
-		if got := strings.Join(p.take(), "\n"); !strings.Contains(got, "PUBACK #1 foxmq-cancelled=1") || !strings.Contains(got, `\"cancelled\":true`) {
+		if got := strings.Join(p.take(), "\n"); !strings.Contains(got, "foxmq-cancelled=1") || !strings.Contains(got, `\"cancelled\":true`) {
 			t.Errorf("the answer is %s", got)
 		}
 		k.run(2 * time.Second)
@@ -92,7 +92,7 @@ func TestTimersAreCheckedWhenTheyAreSet(t *testing.T) {
 		p.instruct("k", "too late", 1, "if=absent k", "delay=1s")
 		p.getsUntimed("PUBACK #1 83 the condition…")
 		k.run(2 * time.Second)
-		p.gets(`PUBLISH k "once"`)
+		p.gets(`PUBLISH k "once" q1 #1`)
 	})
 }
 

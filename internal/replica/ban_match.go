@@ -1,18 +1,28 @@
 package replica
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"net/netip"
-
-	"github.com/foxmq/foxmq/internal/util/logging"
 )
+
+// shortestAliased is the length from which a secret user name has an alias of its own.
+const shortestAliased = 16
+
+// aliasOf returns the alias that nodes show for a secret user name. It equals logging.Alias, but as a part of the state machine it can
+// change only with a new level.
+func aliasOf(user string) string {
+	sum := sha256.Sum256([]byte(user))
+	return "hidden-" + hex.EncodeToString(sum[:10])
+}
 
 // index adds a ban to the tables that matches needs (on is true), or removes it.
 func (s *bans) index(t BanTarget, on bool) {
 	switch {
 	case t.Kind == BanAddress:
 		include(s.networks, netip.MustParsePrefix(t.Value), on)
-	case t.Kind == BanUser && len(t.Value) >= logging.ShortestToken:
-		include(s.aliases, logging.Alias(t.Value), on)
+	case t.Kind == BanUser && len(t.Value) >= shortestAliased:
+		include(s.aliases, aliasOf(t.Value), on)
 	}
 }
 
@@ -29,7 +39,7 @@ func (s *bans) matches(client, user string, from netip.Addr) bool {
 	case len(s.byTarget) == 0:
 		return false
 	case s.byTarget[BanTarget{BanClient, client}] != nil, s.byTarget[BanTarget{BanUser, user}] != nil, s.aliases[user],
-		len(user) >= logging.ShortestToken && s.byTarget[BanTarget{BanUser, logging.Alias(user)}] != nil:
+		len(user) >= shortestAliased && s.byTarget[BanTarget{BanUser, aliasOf(user)}] != nil:
 		return true
 	}
 	for bits := from.BitLen(); bits >= 0 && len(s.networks) > 0; bits-- {

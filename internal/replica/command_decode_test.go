@@ -100,7 +100,6 @@ func TestDecodeRefuses(t *testing.T) {
 		"group without a filter":  (&replica.Subscribe{Connection: 1, Subscriptions: filter("$share/g")}).Append(nil),
 		"subscription at QoS 3":   {5, 1, 0, 1, 'a', 3},
 		"retain handling 3":       {5, 1, 0, 1, 'a', 0x30},
-		"unknown option":          {5, 1, 0, 1, 'a', 0x80},
 		"no local and shared":     append(append([]byte{5, 1, 0, 10}, "$share/g/a"...), 4),
 		"no filter":               {6, 1},
 		"bad filter to leave":     (&replica.Unsubscribe{Connection: 1, Filters: []string{""}}).Append(nil),

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // timed is a machine whose consensus time the test moves. Connection 1 is ann's, and connection 2 is ben's.
@@ -187,7 +188,8 @@ func TestManyDueTimersLeaveRoomForOthers(t *testing.T) {
 }
 
 func TestBansApplyWhenATimerIsDue(t *testing.T) {
-	const token, alias = "0123456789abcdef0123456789abcdef", "sha256:3eb1bd439947eb762998"
+	token := strings.Repeat("x", logging.ShortestToken)
+	alias := logging.Alias(token)
 	for _, c := range []struct {
 		user, address string
 		kind          replica.BanKind

@@ -1,0 +1,137 @@
+package agreement_test
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// delayed returns a message at QoS 1 with a delay, and with more user properties as pairs of name and value.
+func delayed(topic, payload string, delay time.Duration, more ...string) *mqtt.Publish {
+	properties := mqtt.UserProperties(nil).Add("foxmq-delay", delay.String())
+	for pair := range slices.Chunk(more, 2) {
+		properties = properties.Add(pair[0], pair[1])
+	}
+	return &mqtt.Publish{Topic: topic, Payload: []byte(payload), QoS: 1, PacketID: 1, Forward: properties}
+}
+
+// nextPublish returns the next packet, which must be a PUBLISH.
+func nextPublish(r *kit.Raw) *mqtt.Publish { return r.Expect("PUBLISH").(*mqtt.Publish) }
+
+func TestATimerFiresAtOneIndexAfterItsNodeHasStopped(t *testing.T) {
+	t.Parallel()
+	c := foxmqtest.Start(t, 4)
+	var subscribers []*kit.Raw
+	for i := 1; i < 4; i++ {
+		s := kit.Connect(t, c.Addr(i), mqtt.Connect{CleanStart: true})
+		s.Expect("SUBACK 00", &mqtt.Subscribe{
+			PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "t"}}, UserProperties: mqtt.UserProperties(nil).Add("foxmq-order", "1"),
+		})
+		subscribers = append(subscribers, s)
+	}
+	old, sent := kit.Connect(t, c.Addr(0), mqtt.Connect{Version: mqtt.V311, CleanStart: true}), time.Now()
+	for _, seconds := range []string{"2", "1"} {
+		old.Expect("PUBACK", &mqtt.Publish{Topic: "$foxmq/delay/" + seconds + "/t", Payload: []byte(seconds), QoS: 1, PacketID: 1})
+	}
+	c.Stop(0)
+	for seconds := 1; seconds <= 2; seconds++ {
+		var indexes []string
+		for _, s := range subscribers {
+			m := nextPublish(s)
+			late := time.Since(sent) - time.Duration(seconds)*time.Second
+			if t.Logf("%v late", late); late < 0 || string(m.Payload) != fmt.Sprint(seconds) {
+				t.Errorf("%q comes %v after timer %d is due", m.Payload, late, seconds)
+			}
+			indexes = append(indexes, valueOf(m.Forward, "foxmq-index"))
+		}
+		if len(slices.Compact(indexes)) != 1 {
+			t.Errorf("one timer has the indexes %q", indexes)
+		}
+	}
+}
+
+func TestATimerOutlivesARestartOfAllNodes(t *testing.T) {
+	t.Parallel()
+	c := foxmqtest.Start(t, 1)
+	session := mqtt.Connect{ClientID: "reader", SessionExpiry: 600}
+	r := kit.Connect(t, c.Addr(0), session)
+	r.Subscribe("t", 1)
+	r.Expect("PUBACK", delayed("t", "first", time.Second))
+	r.Expect("PUBACK", delayed("t", "last", 2*time.Second))
+	c.Restart(0)
+	r = kit.Connect(t, c.Addr(0), session)
+	for _, want := range []string{"first", "last"} {
+		if m := nextPublish(r); string(m.Payload) != want {
+			t.Errorf("got %q, want %q", m.Payload, want)
+		}
+	}
+}
+
+func TestALostQuorumDoesNotFireAWatchdog(t *testing.T) {
+	t.Parallel()
+	const delay = 3 * time.Second
+	c := foxmqtest.Start(t, 4)
+	watcher := kit.Connect(t, c.Addr(1), mqtt.Connect{CleanStart: true})
+	watcher.Subscribe("silent", 0)
+	robot := kit.Connect(t, c.Addr(0), mqtt.Connect{ClientID: "robot", CleanStart: true})
+	robot.Expect("PUBACK", delayed("silent", "old", delay, "foxmq-timer", "w"))
+	c.Stop(2)
+	c.Stop(3)
+	for range 8 { // other messages are ordered before the refresh
+		time.Sleep(delay / 6)
+		watcher.MustSend(&mqtt.Publish{Topic: "chatter"})
+	}
+	robot.MustSend(delayed("silent", "refreshed", delay, "foxmq-timer", "w"))
+	c.Restart(2)
+	robot.Expect("PUBACK")
+	if m := nextPublish(watcher); string(m.Payload) != "refreshed" {
+		t.Errorf("the timer %q has fired", m.Payload)
+	}
+}
+
+// The test logs how long another client waits meanwhile.
+func TestManyTimersFallDueTogether(t *testing.T) {
+	timers, lead := 5000, 2*time.Second
+	if os.Getenv("FOXMQ_LONG") != "" {
+		timers, lead = 1_000_000, 40*time.Second
+	}
+	c := foxmqtest.Start(t, 1)
+	setter, other := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true}), kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
+	reader := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
+	reader.Subscribe("t", 0)
+	due := time.Now().Add(lead)
+	m := &mqtt.Publish{Topic: "t", Payload: []byte("x"), Forward: mqtt.UserProperties(nil).Add("foxmq-at", due.Format(time.RFC3339Nano))}
+	for range timers / 1000 {
+		setter.MustSend(slices.Repeat([]mqtt.Packet{m}, 1000)...)
+		setter.Expect("PUBACK", &mqtt.Publish{Topic: "sync", QoS: 1, PacketID: 1})
+	}
+	t.Logf("all are set %v before they are due", time.Until(due))
+	time.Sleep(time.Until(due))
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for i := 0; i < timers && err == nil; i++ {
+			_, err = reader.Next()
+		}
+		done <- err
+	}()
+	var waits []time.Duration
+	for len(waits) == 0 || len(done) == 0 {
+		start := time.Now()
+		other.Expect("PUBACK", &mqtt.Publish{Topic: "other", QoS: 1, PacketID: 1})
+		waits = append(waits, time.Since(start))
+		time.Sleep(5 * time.Millisecond)
+	}
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	reader.Expect("PINGRESP", &mqtt.Pingreq{}) // no timer has come twice
+	slices.Sort(waits)
+	t.Logf("publishing took %v; waits: median %v, 99%% %v, longest %v", time.Since(due), waits[len(waits)/2], waits[len(waits)*99/100], slices.Max(waits))
+}
