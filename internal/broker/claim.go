@@ -1,0 +1,239 @@
+package broker
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// The state machine keeps the lines for claims. The broker checks a client's request, tells the client where it stands, and reports how its
+// connection has ended.
+
+// programLease is the lease of an embedding program's client that has no keep alive. Such a client notices at once that it is closed.
+const programLease = 2 * time.Second
+
+// These errors say why a client cannot claim a name.
+var (
+	errClaimName = fmt.Errorf("want $foxmq/claim/NAME, where NAME has 1 to %d bytes and no wildcard", replica.MaxClaimName)
+	errLease     = fmt.Errorf("%s: want one duration from 1ms to %dh, such as 2s", replica.LeaseProperty, replica.MaxLease/time.Hour)
+	errNoLease   = fmt.Errorf("a claim needs a keep alive above 0, or %s", replica.LeaseProperty)
+)
+
+// ClaimNotice is the payload of a message on $foxmq/claim/NAME.
+type ClaimNotice struct {
+	State string `json:"state"` // "waiting" or "held"
+	Name  string `json:"name"`
+	Token uint64 `json:"token,omitempty"` // 0 while the client waits
+}
+
+// claim is a client's place in the line for a name. The apply goroutine owns it.
+type claim struct {
+	id    uint32      // subscription identifier; 0 is none
+	token uint64      // 0 while the client waits
+	told  bool        // the client has been told that it holds the name
+	left  atomic.Bool // the client has unsubscribed, so unsent notices are wrong; the writer reads it
+}
+
+// claiming is the part of a client's claims that its reader and writer use.
+type claiming struct {
+	asked    bool         // the client has subscribed to a claim; only the reader uses it
+	held     atomic.Int32 // the number of names that the client has been told that it holds
+	byClient atomic.Bool  // the client has ended the connection
+}
+
+// claims reports whether the filter is that of a claim, and the state machine's level supports those.
+func (q *request) claims(filter string) bool {
+	return strings.HasPrefix(filter, topic.ClaimPrefix) && q.client.broker.hasShares()
+}
+
+// wantClaims checks the claims in a SUBSCRIBE, and sets q.lease if any is left. It may refuse subscriptions that were granted so far.
+func (q *request) wantClaims(p *mqtt.Subscribe) {
+	c := q.client
+	var lease replica.Lease
+	var err error
+	for i, s := range p.Subscriptions {
+		if q.codes[i].Failed() || !q.claims(s.Filter) {
+			continue
+		}
+		if lease.Length == 0 && err == nil {
+			lease, err = c.readLease(p)
+		}
+		switch {
+		case !replica.ValidClaimName(s.Filter[len(topic.ClaimPrefix):]):
+			q.codes[i] = q.refusal(mqtt.TopicFilterInvalid, errClaimName)
+		case err != nil:
+			q.refuse(i, err)
+		default:
+			q.lease, q.began, c.claiming.asked = new(lease), time.Now(), true
+		}
+	}
+}
+
+// readLease returns the lease of the claims in a SUBSCRIBE.
+func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
+	for name, value := range p.UserProperties.All() {
+		if name != replica.LeaseProperty {
+			continue
+		}
+		length, err := time.ParseDuration(value)
+		if err != nil || lease.Fixed || length < time.Millisecond || length > replica.MaxLease {
+			return lease, errLease
+		}
+		lease = replica.Lease{Length: length, Fixed: true}
+	}
+	switch {
+	case lease.Fixed:
+	case c.askedKeepAlive > 0: // the granted one is never longer, and some libraries ignore it
+		lease.Length = 2 * time.Duration(c.askedKeepAlive) * time.Second
+	case c.program != nil:
+		lease = replica.Lease{Length: programLease, Fixed: true}
+	default:
+		err = errNoLease
+	}
+	return lease, err
+}
+
+// forgetLeft forgets the claims that clients have unsubscribed from. It must run before UNSUBACK is queued, because that overtakes notices.
+func (d *dispatcher) forgetLeft(r *replica.Result) {
+	for i := range r.Claims {
+		if e := &r.Claims[i]; e.Kind == replica.Left {
+			if c := d.clientNamed(e.ClientID, e.Conn); c != nil {
+				d.forgetClaim(c, e.Name)
+			}
+		}
+	}
+}
+
+func (d *dispatcher) forgetClaim(c *client, name string) {
+	k := c.routes.claims[name]
+	if k == nil {
+		return
+	}
+	if k.left.Store(true); k.told {
+		c.claiming.held.Add(-1)
+	}
+	delete(c.routes.claims, name)
+	d.broker.proof.claims.Add(-1)
+}
+
+// tellClaimants tells this node's clients about the claims that a transaction has given them, or put them in line for.
+func (d *dispatcher) tellClaimants(r *replica.Result) {
+	if q, ok := r.Token.Owner.(*request); ok && r.Own && q.lease != nil {
+		d.proved(q.began)
+	}
+	for i := range r.Claims {
+		e := &r.Claims[i]
+		c := d.clientNamed(e.ClientID, e.Conn)
+		if c == nil {
+			continue
+		}
+		switch k := c.routes.claims[e.Name]; {
+		case e.Kind == replica.Joined:
+			d.joined(c, e)
+		case e.Kind == replica.HolderChanged && k != nil && k.token != e.Token:
+			k.token = e.Token
+			d.tellClaim(c, e.Name, k)
+		}
+	}
+}
+
+func (d *dispatcher) joined(c *client, e *replica.ClaimEvent) {
+	k := c.routes.claims[e.Name]
+	if k == nil {
+		if k = new(claim); c.routes.claims == nil {
+			c.routes.claims = map[string]*claim{}
+		}
+		if c.routes.claims[e.Name] = k; d.broker.proof.claims.Add(1) == 1 {
+			d.broker.proof.wanted.Raise()
+		}
+	}
+	if k.id, k.token = e.ID, e.Token; c.recheckClaim(e.Name) {
+		d.tellClaim(c, e.Name, k)
+	}
+}
+
+// tellClaim tells a client where it stands. Without a recent proof the cluster may have ended the connection since, so the news that it
+// holds the name waits for the next proof.
+func (d *dispatcher) tellClaim(c *client, name string, k *claim) {
+	notice := ClaimNotice{State: "waiting", Name: name}
+	if k.token != 0 {
+		if !d.broker.proof.newerThan(proofForGrant) {
+			d.broker.proof.untold[c] = struct{}{}
+			return
+		}
+		if notice.State, notice.Token = "held", k.token; !k.told {
+			k.told = true
+			c.claiming.held.Add(1)
+		}
+	}
+	var ids []uint32
+	if k.id != 0 {
+		ids = []uint32{k.id}
+	}
+	payload, _ := json.Marshal(notice) // cannot fail for this type
+	if e, ok := c.noticeEntry(&replica.Message{Topic: topic.ClaimPrefix + name, Payload: payload}, ids); ok {
+		e.Message.extras.claim = k
+		c.outbox.push(&e)
+		d.work++
+		d.wakeLater(c)
+	}
+}
+
+// withdrawn reports whether the message is about a claim that the client has unsubscribed from.
+func (o *outgoing) withdrawn() bool {
+	return o.extras != nil && o.extras.claim != nil && o.extras.claim.left.Load()
+}
+
+// recheckClaims disconnects a client that has lost the right to one of its claims. It runs on the apply goroutine.
+func (c *client) recheckClaims() {
+	for name := range c.routes.claims {
+		if !c.recheckClaim(name) {
+			return
+		}
+	}
+}
+
+// recheckClaim reports whether the client still has the right to claim the name, and disconnects it if not.
+func (c *client) recheckClaim(name string) bool {
+	if !c.checkDeliveries.Load() || c.rights.MayReceive(c.user, c.id, topic.ClaimPrefix+name) {
+		return true
+	}
+	if c.close(mqtt.NotAuthorized) {
+		c.broker.counters.expelled.Add(1)
+	}
+	return false
+}
+
+// noteEnd records whether an error of a read or write shows that the client has ended the connection. Unlike hasGone, it leaves out
+// net.ErrClosed, which a QUIC connection also returns after a time-out.
+func (c *claiming) noteEnd(err error) {
+	signs := []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
+	if slices.ContainsFunc(signs, func(sign error) bool { return errors.Is(err, sign) }) {
+		c.byClient.Store(true)
+	}
+}
+
+// closure returns the report on a closed connection for its End command, or nil if it never had a claim.
+func (c *client) closure() *replica.Closure {
+	if !c.claiming.asked {
+		return nil
+	}
+	report := &replica.Closure{ByClient: c.claiming.byClient.Load()}
+	o := &c.outbox
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.closedFor == mqtt.KeepAliveTimeout {
+		report.Silence = min(time.Duration(c.broker.elapsed()-o.lastActive), replica.MaxLease)
+	}
+	return report
+}

@@ -1,0 +1,122 @@
+package broker
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// A node that is cut off does not learn that the cluster has ended its clients' connections. So while they have claims, it keeps proving
+// that it still belongs to the cluster: it submits a command, and applies it. If it cannot, it closes the holders' connections before
+// replica.ClaimProofPeriod is over (docs/decisions/0014-claims.md). The age of a proof counts from the submission of its command.
+const (
+	proofEvery    = time.Second
+	proofCheck    = 250 * time.Millisecond                  // how often the age of the proof is checked
+	proofLasts    = replica.ClaimProofPeriod - 2*proofCheck // holders are closed at this age
+	proofForGrant = proofLasts - proofEvery                 // no client is told that it holds a name after this age
+	maxProofs     = int32(proofLasts / proofEvery)          // commands that may be under way at a time
+)
+
+// claimProof is the state of a node's proofs.
+type claimProof struct {
+	submitted atomic.Pointer[time.Time] // of the newest proof; nil before the first; only the apply goroutine writes it
+	claims    atomic.Int64              // the claims that this node's clients hold or wait for
+	wanted    pace.Signal               // raised when claims rises above 0
+	untold    map[*client]struct{}      // clients that have got a name and wait for a proof; owned by the apply goroutine
+}
+
+// newerThan reports whether the proof is younger than the given age. It asks the wall clock too, since the monotonic one stops while a
+// machine is suspended.
+func (p *claimProof) newerThan(age time.Duration) bool {
+	at := p.submitted.Load()
+	return at != nil && time.Since(*at) < age && time.Since(at.Round(0)) < age
+}
+
+// keepProving submits proofs while clients have claims, and closes the holders when the proof is too old, until ctx ends. It does not wait
+// for the apply goroutine or the stream, since either may be stuck.
+func (b *Broker) keepProving(ctx context.Context) {
+	var provers sync.WaitGroup
+	defer provers.Wait()
+	var underway atomic.Int32
+	var lastTry time.Time
+	var expired *time.Time // the proof whose holders have been closed
+	for p := &b.proof; p.await(ctx); {
+		if at := p.submitted.Load(); at != expired && !p.newerThan(proofLasts) {
+			expired = at
+			b.closeHolders()
+		}
+		if now := time.Now(); now.Sub(lastTry) >= proofEvery && !p.newerThan(proofEvery) && underway.Load() < maxProofs {
+			lastTry = now
+			underway.Add(1)
+			provers.Go(func() { b.prove(ctx, now); underway.Add(-1) })
+		}
+	}
+}
+
+// await waits until the next check is due. It returns false if ctx has ended.
+func (p *claimProof) await(ctx context.Context) bool {
+	for p.claims.Load() == 0 {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-p.wanted:
+		}
+	}
+	return pace.Sleep(ctx, proofCheck)
+}
+
+func (b *Broker) prove(ctx context.Context, now time.Time) {
+	if _, err := b.Order(ctx, fair.Key{}, &replica.Tick{}); err == nil {
+		_ = b.config.State.Do(func(*replica.Machine) { b.proved(now); b.wakeAll() }) // fails only if the node has stopped
+	}
+}
+
+// proved records that a command has been applied that was submitted at the given time or later.
+func (d *dispatcher) proved(submitted time.Time) {
+	p := &d.broker.proof
+	if last := p.submitted.Load(); last == nil || submitted.After(*last) {
+		p.submitted.Store(&submitted)
+	}
+	if !p.newerThan(proofForGrant) {
+		return
+	}
+	for _, c := range slices.Collect(maps.Keys(p.untold)) {
+		delete(p.untold, c)
+		for name, k := range c.routes.claims {
+			if k.token != 0 && !k.told {
+				d.tellClaim(c, name, k)
+			}
+		}
+	}
+}
+
+func (b *Broker) closeHolders() {
+	closed := 0
+	for _, c := range b.conns.all() {
+		if c.closeUnproven() {
+			closed++
+		}
+	}
+	if closed > 0 {
+		b.config.Log.Warn("this node's commands are not ordered in time; closed the clients that hold claims", zap.Int("connections", closed))
+	}
+}
+
+// closeUnproven closes the connection if the client holds a name and the proof is too old, and reports whether this call has closed it.
+func (c *client) closeUnproven() bool {
+	if c.claiming.held.Load() == 0 || c.broker.proof.newerThan(proofLasts) || !c.close(mqtt.ServerBusy) {
+		return false
+	}
+	c.broker.counters.unproven.Add(1)
+	return true
+}

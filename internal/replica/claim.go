@@ -1,0 +1,294 @@
+package replica
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// A connection that subscribes to $foxmq/claim/NAME gets a ticket in the line for NAME. The first ticket holds the name. If its connection
+// ends, the ticket lapses: it stays first, and so keeps the name vacant, until the client must have noticed (claim_lease.go).
+
+// MaxClaimName is the maximum length of a claim's name in bytes.
+const MaxClaimName = 1024
+
+// ValidClaimName reports whether a claim may have the name.
+func ValidClaimName(name string) bool { return len(name) <= MaxClaimName && topic.ValidName(name) }
+
+// claimTable holds all claims. Its own record has the counters.
+type claimTable struct {
+	recordState
+	serial uint64 // the last number that was given to a ticket or claimant
+	token  uint64 // the last token
+
+	lines     topic.Names[*line] // by the topic $foxmq/holder/NAME
+	lapsed    container.Heap[*ticket]
+	tickets   int
+	used      int     // see Limits.Claims
+	unsettled []*line // the lines whose first ticket has changed in the current transaction
+}
+
+// line holds the tickets for one name, oldest first.
+type line struct {
+	topic       string // $foxmq/holder/NAME
+	first, last *ticket
+	length      int
+	announced   uint64 // the token in the last HolderChanged event
+}
+
+// ticket is a connection's place in a line.
+type ticket struct {
+	recordState
+	line       *line
+	prev, next *ticket
+	owner      *claimant
+	serial     uint64
+	lease      Lease
+
+	token     uint64 // 0 while the ticket waits
+	index     uint64 // the index at which it got the token
+	since     int64  // the consensus time of that index
+	until     int64  // when a lapsed ticket is removed, on the running clock; 0 if it has not lapsed
+	heapIndex int    // in claimTable.lapsed
+}
+
+// claimant is a connection that has tickets. It outlives the connection while they are lapsed.
+type claimant struct {
+	recordState
+	serial       uint64
+	client, user string
+	conn         Conn // zero once the connection's node can report nothing more about it
+	connected    bool
+	tickets      map[string]*ticket // by name
+}
+
+// ClaimEventKind is the kind of a ClaimEvent.
+type ClaimEventKind uint8
+
+// The kinds of claim events.
+const (
+	// Joined: Conn has subscribed to the claim, perhaps again. It waits if Token is 0.
+	Joined ClaimEventKind = iota + 1
+	// Left: Conn has unsubscribed from the claim.
+	Left
+	// HolderChanged: Conn holds the name now, or the name is vacant if Token is 0. A transaction has at most one such event for a name.
+	HolderChanged
+)
+
+// ClaimEvent is a change of a claim.
+type ClaimEvent struct {
+	Kind           ClaimEventKind
+	ID             uint32 // for Joined, the subscription identifier
+	Name           string
+	Conn           Conn
+	ClientID, User string
+	Token          uint64
+}
+
+func (l *line) name() string { return l.topic[len(topic.HolderPrefix):] }
+
+// holder returns the ticket that holds the name, or nil. The line may be nil.
+func (l *line) holder() *ticket {
+	if l == nil || l.first == nil || l.first.token == 0 || l.first.until != 0 {
+		return nil
+	}
+	return l.first
+}
+
+func (t *ticket) event(kind ClaimEventKind) ClaimEvent {
+	return ClaimEvent{Kind: kind, Name: t.line.name(), Conn: t.owner.conn, ClientID: t.owner.client, User: t.owner.user, Token: t.token}
+}
+
+// cost returns what the claimant's names count towards Limits.Claims. Short names count nothing.
+func (c *claimant) cost() int { return (len(c.client) + len(c.user)) / MaxClaimName }
+
+// sorted returns the claimant's tickets, oldest first.
+func (c *claimant) sorted() []*ticket {
+	return slices.SortedFunc(maps.Values(c.tickets), func(a, b *ticket) int { return cmp.Compare(a.serial, b.serial) })
+}
+
+func (m *Machine) lineOf(name string) *line {
+	l, _ := m.claims.lines.Get(topic.HolderPrefix + name)
+	return l
+}
+
+// heldWith reports whether the name is held with the token.
+func (m *Machine) heldWith(name string, token uint64) bool {
+	t := m.lineOf(name).holder()
+	return t != nil && t.token == token
+}
+
+// claimantOf returns the claimant of the session's connection, or nil if it has no tickets.
+func (m *Machine) claimantOf(s *session) *claimant {
+	if c := m.members.nodes[s.conn.Node].claimants[s.conn.Number]; c != nil && c.connected {
+		return c
+	}
+	return nil
+}
+
+// claim puts the session's connection in line for a name, unless it is there already, and returns the reason code for SUBACK.
+func (m *Machine) claim(s *session, sub *Subscription, cmd *Subscribe, res *Result) mqtt.ReasonCode {
+	name := strings.TrimPrefix(sub.Filter, topic.ClaimPrefix)
+	if !ValidClaimName(name) {
+		return mqtt.TopicFilterInvalid
+	}
+	c := m.claimantOf(s)
+	if c == nil {
+		c = &claimant{client: s.client, user: s.user, conn: s.conn, connected: true}
+	}
+	t := c.tickets[name]
+	if t == nil {
+		if t = m.newTicket(s.account, c, name); t == nil {
+			m.counts.ClaimsRefused++
+			return mqtt.QuotaExceeded
+		}
+	}
+	t.lease = *cmd.Lease
+	m.changes.touch(t)
+	joined := t.event(Joined)
+	joined.ID = cmd.ID
+	res.Claims = append(res.Claims, joined)
+	return mqtt.ReasonCode(sub.QoS)
+}
+
+// newTicket adds a ticket to the end of a line. It returns nil if that would exceed a limit or the account's share.
+func (m *Machine) newTicket(a *account, c *claimant, name string) *ticket {
+	all, isNew := &m.claims, c.serial == 0
+	cost := 1 + oneIf(isNew)*c.cost()
+	if len(c.tickets) >= m.limits.SessionSubscriptions || all.used+cost > m.limits.Claims ||
+		!m.allows(m.exceeds(a, PoolClaims, countPool(m.limits.Claims, all.used), cost, cost)) {
+		return nil
+	}
+	all.serial++
+	m.changes.touch(all)
+	if isNew {
+		c.serial = all.serial
+		m.addClaimant(c)
+	}
+	t := &ticket{owner: c, serial: all.serial}
+	if m.addTicket(t, name); t.prev == nil {
+		m.grant(t)
+		all.unsettled = append(all.unsettled, t.line)
+	}
+	return t
+}
+
+func (m *Machine) addClaimant(c *claimant) {
+	if (c.conn != Conn{}) {
+		claimants := m.members.nodes[c.conn.Node].claimants
+		if other := claimants[c.conn.Number]; other != nil { // only a faulty node uses a number twice
+			m.disown(other)
+		}
+		claimants[c.conn.Number] = c
+	}
+	c.tickets = map[string]*ticket{}
+	m.chargeClaims(c, c.cost())
+	m.changes.touch(c)
+}
+
+// disown separates a claimant from its connection's node.
+func (m *Machine) disown(c *claimant) {
+	if (c.conn != Conn{}) {
+		delete(m.members.nodes[c.conn.Node].claimants, c.conn.Number)
+		c.conn = Conn{}
+		m.changes.touch(c)
+	}
+}
+
+func (m *Machine) chargeClaims(c *claimant, n int) {
+	m.claims.used += n
+	a := m.accounts.of(holderOf(c.client, c.user))
+	a.add(PoolClaims, n)
+	m.accounts.removeIfUnused(a)
+}
+
+func (m *Machine) addTicket(t *ticket, name string) {
+	l := m.lineOf(name)
+	if l == nil {
+		l = &line{topic: topic.HolderPrefix + name}
+		m.claims.lines.Set(l.topic, l)
+	}
+	if t.line, t.prev = l, l.last; l.last == nil {
+		l.first = t
+	} else {
+		l.last.next = t
+	}
+	l.last, t.owner.tickets[l.name()] = t, t
+	l.length++
+	m.claims.tickets++
+	m.chargeClaims(t.owner, 1)
+}
+
+// removeTicket removes a ticket from its line, and its claimant if that has no other.
+func (m *Machine) removeTicket(t *ticket) {
+	l, c := t.line, t.owner
+	if t.prev == nil {
+		l.first, m.claims.unsettled = t.next, append(m.claims.unsettled, l)
+	} else {
+		t.prev.next = t.next
+	}
+	if t.next == nil {
+		l.last = t.prev
+	} else {
+		t.next.prev = t.prev
+	}
+	if t.until != 0 {
+		m.claims.lapsed.Remove(t.heapIndex)
+	}
+	l.length--
+	m.claims.tickets--
+	delete(c.tickets, l.name())
+	m.changes.drop(t)
+	m.chargeClaims(c, -1)
+	if len(c.tickets) == 0 {
+		m.disown(c)
+		m.chargeClaims(c, -c.cost())
+		m.changes.drop(c)
+	}
+}
+
+// unclaim takes the session's connection out of the line that a filter names, and reports whether it was in one.
+func (m *Machine) unclaim(s *session, filter string, res *Result) bool {
+	name, isClaim := strings.CutPrefix(filter, topic.ClaimPrefix)
+	c := m.claimantOf(s)
+	if !isClaim || c == nil || c.tickets[name] == nil {
+		return false
+	}
+	res.Claims = append(res.Claims, c.tickets[name].event(Left))
+	m.removeTicket(c.tickets[name])
+	return true
+}
+
+// grant gives a ticket the next token. Consensus time keeps tokens rising after a restore, which sets the last token back.
+func (m *Machine) grant(t *ticket) {
+	m.claims.token = max(m.claims.token+1, uint64(max(0, m.Time()/1000)))
+	t.token, t.index, t.since = m.claims.token, m.index, m.Time()
+	m.counts.ClaimsGranted++
+	m.changes.touch(&m.claims)
+	m.changes.touch(t)
+}
+
+// settleClaims passes on the names that the transaction has freed, and reports each new holder. It runs last, so that no name goes to a
+// connection that the same transaction ends, and no name appears vacant while it passes to the next holder.
+func (m *Machine) settleClaims(res *Result) {
+	for _, l := range m.claims.unsettled {
+		if l.first == nil {
+			m.claims.lines.Delete(l.topic)
+		} else if l.first.token == 0 {
+			m.grant(l.first)
+		}
+		e := ClaimEvent{Kind: HolderChanged, Name: l.name()}
+		if t := l.holder(); t != nil {
+			e = t.event(HolderChanged)
+		}
+		if e.Token != l.announced {
+			l.announced, res.Claims = e.Token, append(res.Claims, e)
+		}
+	}
+	m.claims.unsettled = nil
+}

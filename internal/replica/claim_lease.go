@@ -1,0 +1,112 @@
+package replica
+
+import "time"
+
+// A name stays vacant until its last holder must have noticed the end of its connection (docs/decisions/0014-claims.md).
+
+const (
+	// LeaseProperty is the user property of SUBSCRIBE that sets the lease of its claims.
+	LeaseProperty = "foxmq-lease"
+	// MaxLease is the longest lease. It exceeds twice the longest keep alive.
+	MaxLease = 48 * time.Hour
+
+	// ClaimProofPeriod is how long a node may serve holders after it has submitted a command that it has applied since. If the state
+	// machine ends a connection, its node may not learn of that, so the name stays vacant for this period in addition to the lease.
+	ClaimProofPeriod = 5 * time.Second
+
+	// expireMost is how many lapsed tickets one transaction removes at most.
+	expireMost = 1024
+)
+
+// Lease says how long a holder may take to notice that its connection has ended.
+type Lease struct {
+	Length time.Duration
+	// Fixed means that the lease counts from the end of the connection, not from the last packet that the client can have got.
+	Fixed bool
+}
+
+// Closure is a node's report that it has closed a connection that may have claims. It shortens the time for which the names stay vacant,
+// even if the state machine has ended the connection before.
+type Closure struct {
+	ByClient bool          // the client has ended the connection, so it knows that it holds nothing
+	Silence  time.Duration // the client has been sent nothing for at least this long; at most MaxLease
+}
+
+// Before implements container.Item.
+func (t *ticket) Before(other *ticket) bool {
+	return t.until < other.until || t.until == other.until && t.serial < other.serial
+}
+
+// Moved implements container.Item.
+func (t *ticket) Moved(index int) { t.heapIndex = index }
+
+// surelyAfter returns a time on the running clock that is at least the given duration away, even if consensus time jumps forward once.
+func (m *Machine) surelyAfter(d time.Duration) int64 {
+	wait := int64(d) + beatSlack
+	return m.running.now + wait + min(max(wait/(beatsToDeadline-1), shortestBeat), longestBeat)
+}
+
+// lapseClaims takes an ending connection out of all lines. The names that it holds become vacant.
+func (m *Machine) lapseClaims(s *session) {
+	c := m.claimantOf(s)
+	if c == nil {
+		return
+	}
+	c.connected = false
+	m.changes.touch(c)
+	for _, t := range c.sorted() {
+		if t.token == 0 {
+			m.removeTicket(t)
+			continue
+		}
+		m.keepVacant(t, m.surelyAfter(ClaimProofPeriod+t.lease.Length))
+		m.claims.unsettled = append(m.claims.unsettled, t.line)
+	}
+}
+
+// keepVacant sets the time until which a ticket keeps its name vacant.
+func (m *Machine) keepVacant(t *ticket, until int64) {
+	if t.until != 0 {
+		m.claims.lapsed.Remove(t.heapIndex)
+	}
+	t.until = until
+	m.claims.lapsed.Push(t)
+	m.changes.touch(t)
+}
+
+// noteClosure applies the Closure of an End, if it has one, after the connection has ended. It reports whether that had an effect.
+func (m *Machine) noteClosure(e *End, res *Result) bool {
+	c := m.members.nodes[res.Node].claimants[e.Connection]
+	if c == nil || e.Closure == nil {
+		return false
+	}
+	m.disown(c)
+	for _, t := range c.sorted() {
+		left := t.lease.Length
+		if !t.lease.Fixed {
+			left = max(0, left-e.Closure.Silence)
+		}
+		if e.Closure.ByClient {
+			m.removeTicket(t)
+		} else {
+			m.keepVacant(t, min(t.until, m.surelyAfter(left)))
+		}
+	}
+	return true
+}
+
+// due returns the deadline that claims report to the running clock.
+func (all *claimTable) due() int64 {
+	if len(all.lapsed) == 0 {
+		return noDeadline
+	}
+	return all.lapsed[0].until
+}
+
+// expireClaims removes the lapsed tickets whose time is over.
+func (m *Machine) expireClaims() {
+	for left := expireMost; left > 0 && m.claims.due() <= m.running.now; left-- {
+		m.removeTicket(m.claims.lapsed[0])
+		m.counts.ClaimsLost++
+	}
+}
