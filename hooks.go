@@ -146,7 +146,7 @@ func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broke
 			granted.Rules[i] = users.Rule(r)
 		}
 	} else if g.Open { // a superuser
-		granted.Rules = []users.Rule{users.AddressAll}
+		granted.Rules = users.SuperuserRules()
 	}
 	return granted, nil
 }

@@ -15,6 +15,10 @@ func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, wh
 	switch {
 	case v.cause != "":
 		why = v.cause
+	case w.denied == &unnamed && !v.May:
+		why = "claims and presence need a rule that begins with " + topic.ClaimPrefix + " or " + topic.PresencePrefix
+	case w.denied == &unnamed:
+		why = name(w.allowed.origin) + "; but some of it is withheld: no rule names it"
 	case v.Partly:
 		why = fmt.Sprintf("%s; but some of it is withheld: %s", name(w.allowed.origin), name(w.denied.origin))
 	case v.May && w.allowed == nil:

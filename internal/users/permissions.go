@@ -55,6 +55,7 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	}
 	otherwise := check{allow: f.Default.Value != "deny", origin: f.Default.Line}
 	p := &permissions{file: path, text: data, users: make(map[string]*Rules, len(f.Permissions)), others: &Rules{otherwise: otherwise}}
+	p.others.unconfigured = f.Default.Value == "" && len(f.Permissions) == 0
 	for _, user := range slices.Sorted(maps.Keys(f.Permissions)) {
 		name, entry, key := Normal(user), f.Permissions[user], "permissions."+user
 		if p.users[name] == nil { // a user with two Unicode spellings has the rules of both
@@ -63,7 +64,9 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 		rules := p.users[name]
 		if entry.Superuser.Value {
 			rules.otherwise = check{allow: true, origin: entry.Superuser.Line}
-			_ = rules.add(&AddressAll, rules.otherwise.origin) // its filter is valid
+			for _, rule := range SuperuserRules() {
+				_ = rules.add(&rule, rules.otherwise.origin) // its filter is valid
+			}
 			if len(entry.Topic) > 0 {
 				wrong.add(key+".superuser", fmt.Errorf("permissions of %q: a superuser may do everything; remove superuser or the topics", user))
 			}

@@ -41,6 +41,7 @@ type Rules struct {
 	publish, subscribe []check
 	otherwise          check    // the default, which decides if no rule matches
 	oddFilters         []string // filters that seem to have unknown placeholders, as they were written
+	unconfigured       bool     // there are no permissions at all, so the default also allows guarded topics
 }
 
 // check is what a Rule says about one action.
@@ -69,8 +70,8 @@ func caseOf(qos byte, retain bool) cases {
 	return 1 << qos
 }
 
-// NewRules validates the rules. If `open` is true, what no rule matches is allowed. For a superuser, it is true and AddressAll is the only
-// rule.
+// NewRules validates the rules. If `open` is true, what no rule matches is allowed. For a superuser, it is true and the list is
+// SuperuserRules.
 func NewRules(list []Rule, open bool) (*Rules, error) {
 	r := &Rules{otherwise: check{allow: open}}
 	for i := range list {
@@ -186,10 +187,11 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 			denied = c
 		}
 	}
+	guard := guardOf(filter)
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
 		switch {
-		case c.cases&in == 0:
+		case c.cases&in == 0 || !c.passes(guard):
 		case c.exact && c.filter != filter:
 		case c.exact || c.covers(who, filter):
 			note(c)
@@ -198,27 +200,59 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 			note(c)
 		}
 	}
-	note(&r.otherwise)
+	note(r.fallback(guard))
 	return allowed, denied
 }
 
 // MayReceive reports whether the client may be sent a message on the topic. It may if it could subscribe to the topic at any QoS.
 func (r *Rules) MayReceive(user, client, topic string) bool {
-	who, left := names{user, client}, unretained
+	who, left, guard := names{user, client}, unretained, guardOf(topic)
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
-		if c.cases&left == 0 || c.exact && !c.allow || !c.covers(who, topic) {
+		if c.cases&left == 0 || c.exact && !c.allow || !c.passes(guard) || !c.covers(who, topic) {
 			continue
 		}
 		if left &^= c.cases; c.allow || left == 0 {
 			return c.allow
 		}
 	}
-	return r.otherwise.allow
+	return r.fallback(guard).allow
 }
 
-// AddressAll allows direct messages to all clients. It is the only rule of a superuser.
-var AddressAll = Rule{Allow: true, Publish: true, Filter: topic.DirectPrefix + "#"}
+// SuperuserRules returns the rules of a superuser. They allow what no default does: direct messages, claims and presence.
+func SuperuserRules() []Rule {
+	return []Rule{
+		{Allow: true, Publish: true, Filter: topic.DirectPrefix + "#"},
+		{Allow: true, Subscribe: true, Filter: topic.ClaimPrefix + "#"},
+		{Allow: true, Subscribe: true, Filter: topic.PresencePrefix + "#"},
+	}
+}
+
+// guardOf returns the prefix with which a rule must begin to allow a subscription, or "" if any rule may. Claims and presence are guarded,
+// so that a right to watch $foxmq/# is not a right to seize a name or to list all clients.
+func guardOf(filter string) string {
+	switch {
+	case strings.HasPrefix(filter, topic.ClaimPrefix):
+		return topic.ClaimPrefix
+	case strings.HasPrefix(filter, topic.PresencePrefix):
+		return topic.PresencePrefix
+	}
+	return ""
+}
+
+// passes reports whether the check counts for topics with the guard. A denial always does.
+func (c *check) passes(guard string) bool { return !c.allow || strings.HasPrefix(c.filter, guard) }
+
+// unnamed denies a guarded topic that no rule names.
+var unnamed check
+
+// fallback returns the check that decides about a subscription with the guard if no rule does.
+func (r *Rules) fallback(guard string) *check {
+	if guard != "" && !r.unconfigured {
+		return &unnamed
+	}
+	return &r.otherwise
+}
 
 // MayAddress reports whether the client may send a direct message, to $to/<client id>. That needs an allowing rule whose filter begins with
 // $to, since a wildcard does not match that level.

@@ -1,6 +1,9 @@
 package topic
 
-import "strings"
+import (
+	"math"
+	"strings"
+)
 
 // Prefixes of topic forms. A form puts an instruction into the topic of a PUBLISH, for clients that cannot send properties.
 const (
@@ -26,4 +29,13 @@ func IsForm(name string) bool {
 func IsNotice(s string) bool {
 	return strings.HasPrefix(s, ProgramPrefix) && (s == Result || s == Snapshot ||
 		strings.HasPrefix(s, ClaimPrefix) || strings.HasPrefix(s, HolderPrefix) || strings.HasPrefix(s, PresencePrefix))
+}
+
+// Presence returns the topic that says whether a client is connected. The ID is escaped as after DirectPrefix. The result is "" if the ID
+// is too long for a topic.
+func Presence(client string) string {
+	if name := PresencePrefix + escaper.Replace(client); len(name) <= math.MaxUint16 {
+		return name
+	}
+	return ""
 }

@@ -91,19 +91,11 @@ func (l *Login) rules(string) *users.Rules {
 	case a == nil:
 		return s.none.closed
 	case a.Superuser:
-		return s.none.open
+		return s.super.open
 	case s.config.Open():
 		return cmp.Or(a.rules, s.none).open
 	}
 	return cmp.Or(a.rules, s.none).closed
-}
-
-// MayAddress implements users.Rights.
-func (l *Login) MayAddress(user, client, topic string, qos byte, retain bool) bool {
-	if a := l.store.account(l.user); a != nil && a.Superuser {
-		return true
-	}
-	return l.Live.MayAddress(user, client, topic, qos, retain)
 }
 
 const (

@@ -44,6 +44,7 @@ type Passwords interface {
 type Store struct {
 	config   Config
 	none     *rules               // the empty list of rules
+	super    *rules               // the rules of a superuser
 	everyone atomic.Pointer[user] // has the rules for users without their own; nil if there is no such entry
 	logins   atomic.Int64         // the number of open logins
 	renewals chan renewal
@@ -74,7 +75,8 @@ func New(config Config) *Store {
 		config: config, renewals: make(chan renewal, maxRenewals),
 		byName: map[string]*user{},
 	}
-	s.none, _ = newRules(nil) // nothing can be wrong with no rules
+	s.none, _ = newRules(nil)                     // nothing can be wrong with no rules
+	s.super, _ = newRules(users.SuperuserRules()) // these are valid
 	return s
 }
 

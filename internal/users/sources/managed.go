@@ -164,7 +164,7 @@ func (m *managed) complete(g *Grant) (*Grant, error) {
 	whole := *g
 	whole.Rules = append([]users.Rule{}, g.Rules...) // not nil, which would leave the rights to permissions.toml
 	if whole.Closed = g.Closed || !m.allow; g.Superuser {
-		whole.Rules, whole.Closed = []users.Rule{users.AddressAll}, false
+		whole.Rules, whole.Closed = users.SuperuserRules(), false
 	}
 	if _, err := users.NewRules(whole.Rules, !whole.Closed); err != nil {
 		return nil, badRule{err}

@@ -89,8 +89,8 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 		rules            []users.Rule
 	}{
 		{emqx, "alice", "in", []users.Rule{{Publish: true, Subscribe: true, Filter: "a/b"}, {Allow: true, Publish: true, Subscribe: true, Filter: "a/#"}}},
-		{emqx, "root", "in", []users.Rule{users.AddressAll}},
-		{emqx, "ROOT", d.capitals, []users.Rule{users.AddressAll}},
+		{emqx, "root", "in", users.SuperuserRules()},
+		{emqx, "ROOT", d.capitals, users.SuperuserRules()},
 		{emqx, "bob", "unknown", nil},
 		{emqx, "' OR '1' = '1", "unknown", nil},
 		{emqx, `\' OR 1 = 1 -- `, "unknown", nil},
