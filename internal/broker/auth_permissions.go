@@ -107,11 +107,12 @@ func (c *client) refuseRevoked() bool {
 }
 
 // leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their messages go to
-// other members instead of being lost.
+// other members instead of being lost. It disconnects the client if a claim is no longer permitted.
 func (c *client) leaveGroups() {
 	var denied []string
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		denied = slices.DeleteFunc(m.Shares(c.id), c.mayShare)
+		c.recheckClaims()
 	})
 	c.unsubscribe(denied)
 }

@@ -41,6 +41,7 @@ type Broker struct {
 	turns      *fair.Turns       // limits how many readers handle packets at a time
 	arrivals   *netio.Arrivals
 	calls      *hookcall.Watcher
+	proof      claimProof
 
 	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 
@@ -65,6 +66,7 @@ func New(config Config) (*Broker, error) {
 	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
 	b.calls = hookcall.NewWatcher(config.Readers)
 	b.queued.limit, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*sharedBody{}
+	b.proof.wanted, b.proof.untold = pace.NewSignal(), map[*client]struct{}{}
 	b.limits.Store(&b.config)
 	b.shares = quota.NewLedger(b.poolState)
 	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)
@@ -98,6 +100,7 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 	}
 	group.Go(func() error { b.runSystemTopics(ctx); return nil })
 	group.Go(func() error { b.followUsers(ctx); return nil })
+	group.Go(func() error { b.keepProving(ctx); return nil })
 	group.Go(func() error {
 		<-ctx.Done()
 		for _, l := range listeners {

@@ -49,6 +49,7 @@ type client struct {
 	terse            bool   // the client wants no reason strings or user properties in acknowledgements
 	ownPositions     bool   // the client wants its messages' stream positions in acknowledgements
 	keepAlive        uint16 // seconds, as granted
+	askedKeepAlive   uint16 // seconds, as in CONNECT
 	id               string
 	streamKey        fair.Key // identifies the client to the stream, which takes commands from all clients fairly
 	program          *program // the embedding program that owns the client; nil for network clients
@@ -85,6 +86,7 @@ type client struct {
 	handshake handshake
 	publisher publisher
 	releaser  releaser
+	claiming  claiming
 
 	backlog backlog
 	source  netio.Source

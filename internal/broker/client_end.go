@@ -52,6 +52,9 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	if o.phase == closing {
 		return false
 	}
+	if o.writing || len(o.control) > 0 {
+		o.lastActive = o.client.broker.elapsed()
+	}
 	o.control = last(o.control, o.phase)
 	if o.phase == connected {
 		o.report()
@@ -71,6 +74,7 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 // the connection has ended, before anything that may take time, so that a client which reconnects at once is not taken over and its will is
 // not sent [MQTT-3.14.4-3]. The socket is closed on another goroutine, because submitting blocks while the stream is full.
 func (c *client) end(err error) {
+	c.claiming.noteEnd(err)
 	c.close(c.reason(err))
 	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
 	c.helpers.Go(func() { c.hangUp(sentDisconnect) })
@@ -121,7 +125,7 @@ func (c *client) reason(err error) mqtt.ReasonCode {
 // not reached other nodes yet and nothing followed it, the CONNECT is withdrawn instead.
 func (c *client) submitEnd(publishWill bool) bool {
 	c.awaitBacklog(0)
-	if !c.announced.Load() || c.endedInStream.Load() {
+	if !c.announced.Load() || c.endedInStream.Load() && !c.claiming.asked { // the End shortens the time for which names stay vacant
 		return false
 	}
 	stream := c.broker.config.Stream
@@ -139,7 +143,7 @@ func (c *client) submitEnd(publishWill bool) bool {
 
 // endCommand builds the End command of the connection.
 func (c *client) endCommand(publishWill bool) *replica.End {
-	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: c.endedByClient()}
+	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: c.endedByClient(), Closure: c.closure()}
 	if expiry := c.input.lastExpiry; expiry != nil {
 		cmd.HasExpiry, cmd.Expiry = true, *expiry
 	}

@@ -231,7 +231,7 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	if c.version == mqtt.V5 && c.program == nil && limit > 0 && (keepAlive == 0 || keepAlive > limit) {
 		keepAlive = limit
 	}
-	c.keepAlive = keepAlive
+	c.keepAlive, c.askedKeepAlive = keepAlive, p.KeepAlive
 	// The client may be silent for one and a half times the keep alive [MQTT-3.1.2-22].
 	c.source.SetIdleTimeout(time.Duration(keepAlive) * 1500 * time.Millisecond)
 	c.limits = session.Limits{

@@ -16,6 +16,9 @@ type dispatcher struct {
 	trie   topic.Trie[*client, subscription]
 	byID   map[string]*client // the connected clients
 
+	watches topic.Trie[*client, subscription] // subscriptions to holders and presence
+	updates map[*client][]update              // what the current transaction has for them
+
 	leaving  map[string]chan struct{} // by client id: closed when that client's connection to another node ends
 	progress progressClients
 	clock    streamClock
@@ -48,6 +51,7 @@ type routes struct {
 	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; they are not in subscriptions
+	claims        map[string]*claim       // by name
 	snapshots     int32                   // chunks of snapshots that wait for their markers; meanwhile no message may be left out
 	readsHistory  bool                    // a historyReader is running
 	hit           hit
@@ -77,6 +81,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		if r.Drops != nil {
 			d.broker.recordDrops(r)
 		}
+		if r.Claims != nil {
+			d.forgetLeft(r)
+		}
 		if s, ok := r.Token.Owner.(submitter); ok && r.Own {
 			s.applied(d, r)
 		} else {
@@ -84,6 +91,12 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		}
 		if n := len(withoutJobs(r.Effects)); n < len(r.Effects) {
 			d.sendJobs(r.Effects[n:])
+		}
+		if r.Claims != nil {
+			d.tellClaimants(r)
+		}
+		if d.watches.Len() > 0 {
+			d.tellWatchers(r)
 		}
 		if d.work >= wakeEvery {
 			d.wakeAll()
@@ -146,8 +159,10 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 }
 
 // clientOf returns the client of the effect's connection, if that is on this node.
-func (d *dispatcher) clientOf(e *replica.Effect) *client {
-	if c := d.byID[e.ClientID]; c != nil && c.routes.name == e.Conn {
+func (d *dispatcher) clientOf(e *replica.Effect) *client { return d.clientNamed(e.ClientID, e.Conn) }
+
+func (d *dispatcher) clientNamed(id string, conn replica.Conn) *client {
+	if c := d.byID[id]; c != nil && c.routes.name == conn {
 		return c
 	}
 	return nil

@@ -16,7 +16,8 @@
 //	receive         the reader's loop, and acknowledgements from the client
 //	publish         PUBLISH on its way into the stream, its instructions and their answer
 //	notice          messages from the cluster to one connection
-//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages, snapshots, work queues, receipts, $SYS
+//	claim           claims on names, and the node's proof that it may serve their holders
+//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages, snapshots, watches, work queues, receipts, $SYS
 //	history         subscriptions that read old messages
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together

@@ -33,6 +33,8 @@ var (
 	errNoRecalls = errors.New("foxmq-from in a lasting session needs machine level 6")
 	errLagging   = errors.New("this node has not reached that place yet; try again, or try another node")
 	errReaders   = errors.New("too many clients read the history of this node")
+
+	errNoticeHistory = errors.New("foxmq-from is not for claims, holders and presence, which have no history")
 )
 
 // parseStart reads the value of fromProperty.
@@ -80,6 +82,8 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 		s, err := &p.Subscriptions[i], failure
 		if s.RetainHandling = 2; isShared(s.Filter) || topic.IsSystem(s.Filter) {
 			err = errNoHistory
+		} else if topic.IsNotice(s.Filter) {
+			err = errNoticeHistory
 		} else if known[i] {
 			err = nil
 		}

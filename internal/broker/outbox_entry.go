@@ -22,7 +22,8 @@ type entryExtras struct {
 	properties []byte   // if not nil, sent instead of the message's properties
 	replay     *replay  // set only in the placeholder for retained messages; see replay
 	trace      *trace.Delivery
-	notice     bool // the message must not be dropped; see tell
+	notice     bool   // the message must not be dropped; see tell
+	claim      *claim // the claim that a notice is about, if any
 }
 
 // extras returns the entryExtras for subscription identifiers and properties, or nil if there are none.

@@ -107,6 +107,7 @@ func (o *outbox) gather(out *output) bool {
 		}
 	}
 	if o.phase == connected {
+		o.lastActive = out.now
 		o.reportDue() // tells the state machine about messages that have expired
 	}
 	o.leaving = out.cost.bytes
@@ -118,6 +119,9 @@ func (o *outbox) gather(out *output) bool {
 // send writes what was gathered in as few system calls as possible.
 func (o *outbox) send(out *output) error {
 	c := o.client
+	if c.closeUnproven() { // after a freeze, even a PINGRESP would prolong the client's belief that it holds a name
+		return nil
+	}
 	sent := uint64(0)
 	for i := range out.batch {
 		s := &out.batch[i]
@@ -128,7 +132,7 @@ func (o *outbox) send(out *output) error {
 				c.recordLostEntry(loss.MessageExpired, &s.Entry)
 			}
 			continue
-		case s.Withheld:
+		case s.Withheld || s.Message.withdrawn():
 			continue
 		case s.Received:
 			out.buf = (&mqtt.Pubrel{PacketID: s.PacketID}).Append(out.buf, c.version)
@@ -223,6 +227,7 @@ func (o *outbox) writePiece(piece []byte) (int, error) {
 
 // closeAfterError closes a connection after a failed write. No DISCONNECT is sent: the write may have ended within a packet.
 func (o *outbox) closeAfterError(err error) {
+	o.client.claiming.noteEnd(err)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		o.client.closeSlow(0)
 	} else {

@@ -32,6 +32,7 @@ type Stats struct {
 	Protocol           uint64 // connections closed for malformed packets and other protocol errors
 	KeepAlive          uint64 // connections closed because the client was silent
 	Superseded         uint64 // connections closed because the client connected again
+	Unproven           uint64 // holders of claims that were closed because this node's commands were not ordered in time
 	SlowReaders        uint64 // connections closed because the client did not read: full queue or write time-out
 	TooFast            uint64 // connections closed because the client published too fast for a minute
 	Expelled           uint64 // connections closed because their user is gone, or has a new password
@@ -59,16 +60,16 @@ type counters struct {
 	deliveryLatency      histogram.Recorder
 	losses               loss.Ledger
 
-	received, delivered, bytesReceived, bytesSent        atomic.Uint64
-	refusedConnections, refusedConnects                  atomic.Uint64
-	badLogins, connectTimeouts                           atomic.Uint64
-	bannedConnects, bannedConnections                    atomic.Uint64
-	protocol, keepAlive, superseded, slowReaders         atomic.Uint64
-	deniedPublishes, deniedSubscriptions, refusedFilters atomic.Uint64
-	refusedPublishes, queueDropped, oversized, expired   atomic.Uint64
-	invalidPayloads, unknownAcks, redirected             atomic.Uint64
-	expelled, deniedDeliveries, refusedTopics            atomic.Uint64
-	crowdedUsers, tooFast, heldUp, queueTotalFull        atomic.Uint64
+	received, delivered, bytesReceived, bytesSent          atomic.Uint64
+	refusedConnections, refusedConnects                    atomic.Uint64
+	badLogins, connectTimeouts                             atomic.Uint64
+	bannedConnects, bannedConnections                      atomic.Uint64
+	protocol, keepAlive, superseded, slowReaders, unproven atomic.Uint64
+	deniedPublishes, deniedSubscriptions, refusedFilters   atomic.Uint64
+	refusedPublishes, queueDropped, oversized, expired     atomic.Uint64
+	invalidPayloads, unknownAcks, redirected               atomic.Uint64
+	expelled, deniedDeliveries, refusedTopics              atomic.Uint64
+	crowdedUsers, tooFast, heldUp, queueTotalFull          atomic.Uint64
 }
 
 // Stats returns the counters. They are read one by one, not at one moment.
@@ -93,6 +94,7 @@ func (b *Broker) Stats() Stats {
 		Protocol:            c.protocol.Load(),
 		KeepAlive:           c.keepAlive.Load(),
 		Superseded:          c.superseded.Load(),
+		Unproven:            c.unproven.Load(),
 		SlowReaders:         c.slowReaders.Load(),
 		TooFast:             c.tooFast.Load(),
 		Expelled:            c.expelled.Load(),

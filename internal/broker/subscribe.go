@@ -48,6 +48,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	if err := q.wantSnapshots(p); err != nil {
 		return err
 	}
+	q.wantClaims(p)
 	for i, code := range q.codes {
 		if s := &p.Subscriptions[i]; code < 0x80 && q.classify(i, s.Filter) {
 			q.wantSystem(i, s, p.SubscriptionID)
@@ -68,7 +69,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		filter: func(i int) string { return p.Subscriptions[i].Filter },
 		local:  func(indexes []int, index uint64) { c.broker.subscribe(q, p, indexes, index) },
 		replicated: func(indexes []int) replica.Command {
-			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from}
+			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from, Lease: q.lease}
 			for _, i := range indexes {
 				cmd.Subscriptions = append(cmd.Subscriptions, q.toReplica(&p.Subscriptions[i]))
 				if q.joins(p.Subscriptions[i].Filter) && q.from == nil {
@@ -142,7 +143,13 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, ind
 		if !ok {
 			d.broker.counters.refusedFilters.Add(1)
 			q.codes[i] = mqtt.QuotaExceeded
-		} else if s.RetainHandling == 0 || s.RetainHandling == 1 && fresh {
+			continue
+		}
+		switch {
+		case s.RetainHandling == 2 || s.RetainHandling == 1 && !fresh:
+		case isWatch(s.Filter):
+			q.replays = append(q.replays, d.replayWatch(c, s.Filter, index))
+		default:
 			replay.add(s.Filter, c.routes.subscriptions[s.Filter])
 			d.replaySystem(c, s.Filter, c.routes.subscriptions[s.Filter])
 		}
@@ -169,7 +176,7 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 		made.earlyCount = d.earlyCount
 	}
 	c.routes.subscriptions[filter] = made
-	return d.trie.Subscribe(filter, c, made), true
+	return d.trieFor(filter).Subscribe(filter, c, made), true
 }
 
 // onUnsubscribe handles UNSUBSCRIBE. After UNSUBACK nothing is queued for the filters any more [MQTT-3.10.4-2].
@@ -214,7 +221,7 @@ func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, indexes []int)
 }
 
 func (d *dispatcher) drop(c *client, filter string) {
-	d.trie.Unsubscribe(filter, c)
+	d.trieFor(filter).Unsubscribe(filter, c)
 	delete(c.routes.subscriptions, filter)
 	c.account().Charge(PoolSubscriptionBytes, -replica.SubscriptionCost(filter))
 }
@@ -240,6 +247,9 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 		}
 		d.drop(c, filter)
 	}
+	delete(d.broker.proof.untold, c)
+	d.broker.proof.claims.Add(-int64(len(c.routes.claims)))
+	c.routes.claims = nil
 	return false
 }
 

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -28,6 +29,9 @@ type request struct {
 	system        []systemRequest
 	replays       []*replay             // the retained messages to send for the current chunk
 	pending       []pendingSubscription // those of q.ordered; the apply goroutine owns it once a chunk is submitted
+
+	lease *replica.Lease // of the claims in a SUBSCRIBE; nil if it has none
+	began time.Time      // a time before the claims were submitted
 
 	queues   bool                // the state machine's level supports work queues
 	caughtUp bool                // the request has already waited for this node to catch up, after a queue was not found
@@ -68,14 +72,14 @@ func (q *request) answer() {
 	}
 }
 
-// classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is replicated. Shared subscriptions and
-// those of persistent sessions are replicated (docs/semantics.md, "Sessions").
+// classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is replicated. Shared subscriptions, claims
+// and the subscriptions of persistent sessions are replicated (docs/semantics.md, "Sessions"), but watches never are.
 func (q *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.isUnsubscribe {
 		q.shared = append(q.shared, filter)
 	}
-	if !q.client.persistent && !shared {
+	if !q.client.persistent && !shared && !q.claims(filter) || isWatch(filter) && q.client.broker.hasShares() {
 		q.local = append(q.local, index)
 		return false
 	}

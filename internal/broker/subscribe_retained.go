@@ -26,6 +26,8 @@ type replay struct {
 	paused     bool // the state machine sends all the messages, in batches; see pausedMark
 
 	end *replayEnd // if set, the placeholder stands for that instead of a replay
+	// feed, if set, returns the next messages instead of the retained ones, and whether there may be more. It runs on the apply goroutine.
+	feed func(*replica.Machine) (batch []session.Entry[outgoing], more bool)
 }
 
 type replayed struct {
@@ -82,6 +84,13 @@ func (o *outbox) prependRetained(batch []session.Entry[outgoing]) (refused *sess
 
 // fetch returns the next messages of a replay.
 func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.Entry[outgoing] {
+	if r.feed != nil {
+		batch, more := r.feed(m)
+		if more {
+			batch = append(batch, r.mark())
+		}
+		return batch
+	}
 	var batch []session.Entry[outgoing]
 	now, bytes, steps := d.broker.elapsed(), 0, replaySteps
 	for len(r.rest) > 0 && len(batch) < replayBatch && bytes < replayBytes && steps > 0 {
@@ -145,7 +154,7 @@ func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
 	r := &replay{index: index, persistent: true}
 	for i := range chunk {
 		switch a := &chunk[i]; {
-		case codes[i] >= 0x80 || isShared(a.filter) || q.joins(a.filter):
+		case codes[i] >= 0x80 || isShared(a.filter) || q.joins(a.filter) || q.claims(a.filter):
 		case !a.always:
 			return nil
 		default:

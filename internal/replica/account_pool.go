@@ -25,6 +25,7 @@ const (
 	PoolOnceIDs
 	PoolTimers
 	PoolTimerBytes
+	PoolClaims
 
 	Pools // the number of pools
 )
@@ -32,7 +33,7 @@ const (
 var poolNames = [Pools]string{
 	"connections", "sessions", "will_bytes", "subscription_bytes", "retained", "retained_bytes", "queues",
 	"waiting", "waiting_bytes", "direct", "direct_bytes",
-	"once_ids", "timers", "timer_bytes",
+	"once_ids", "timers", "timer_bytes", "claims",
 }
 
 // String returns the name that operators see.
@@ -43,7 +44,7 @@ func (l *Limits) Size(p Pool) int64 {
 	return int64([Pools]int{
 		l.Connections, l.Sessions, l.SessionBytes, l.SubscriptionBytes, l.Retained, l.RetainedBytes, l.WorkQueues,
 		l.Queued, l.QueuedBytes, l.Queued, l.QueuedBytes,
-		l.OnceIDs, l.Timers, l.TimerBytes,
+		l.OnceIDs, l.Timers, l.TimerBytes, l.Claims,
 	}[p])
 }
 

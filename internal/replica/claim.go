@@ -131,6 +131,11 @@ func (m *Machine) claimantOf(s *session) *claimant {
 	return nil
 }
 
+// claims reports whether a filter of the command is that of a claim.
+func (c *Subscribe) claims(filter string) bool {
+	return c.Lease != nil && strings.HasPrefix(filter, topic.ClaimPrefix)
+}
+
 // claim puts the session's connection in line for a name, unless it is there already, and returns the reason code for SUBACK.
 func (m *Machine) claim(s *session, sub *Subscription, cmd *Subscribe, res *Result) mqtt.ReasonCode {
 	name := strings.TrimPrefix(sub.Filter, topic.ClaimPrefix)
@@ -172,7 +177,7 @@ func (m *Machine) newTicket(a *account, c *claimant, name string) *ticket {
 	}
 	t := &ticket{owner: c, serial: all.serial}
 	if m.addTicket(t, name); t.prev == nil {
-		m.grant(t)
+		m.giveToken(t)
 		all.unsettled = append(all.unsettled, t.line)
 	}
 	return t
@@ -264,8 +269,8 @@ func (m *Machine) unclaim(s *session, filter string, res *Result) bool {
 	return true
 }
 
-// grant gives a ticket the next token. Consensus time keeps tokens rising after a restore, which sets the last token back.
-func (m *Machine) grant(t *ticket) {
+// giveToken gives a ticket the next token. Consensus time keeps tokens rising after a restore, which sets the last token back.
+func (m *Machine) giveToken(t *ticket) {
 	m.claims.token = max(m.claims.token+1, uint64(max(0, m.Time()/1000)))
 	t.token, t.index, t.since = m.claims.token, m.index, m.Time()
 	m.counts.ClaimsGranted++
@@ -280,7 +285,7 @@ func (m *Machine) settleClaims(res *Result) {
 		if l.first == nil {
 			m.claims.lines.Delete(l.topic)
 		} else if l.first.token == 0 {
-			m.grant(l.first)
+			m.giveToken(l.first)
 		}
 		e := ClaimEvent{Kind: HolderChanged, Name: l.name()}
 		if t := l.holder(); t != nil {

@@ -34,6 +34,7 @@ func (m *Machine) nextDue() int64 {
 	return min(
 		m.once.due(m.running.now),
 		m.timers.due(),
+		m.claims.due(),
 	)
 }
 

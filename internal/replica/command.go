@@ -64,6 +64,8 @@ type End struct {
 	HasUnsent   bool   // Unsent is valid; only for a persistent session, or with Failed
 	Unsent      uint64 // the lowest delivery number from which on the connection has sent nothing
 	Failed      bool   // the client caused the end, a failed attempt for work queue messages sent to it (see failOldestJobs)
+
+	Closure *Closure // nil unless the connection has asked for a claim
 }
 
 // Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
@@ -95,6 +97,7 @@ type Subscribe struct {
 	Subscriptions []Subscription // at least one
 	Queues        *QueueTerms    // if set, filters that begin with $queue/ join work queues; must be nil if From is set
 	From          *Start         // if set, new subscriptions read the history from here and get no retained messages
+	Lease         *Lease         // if set, filters that begin with $foxmq/claim/ are claims; must be nil if From is set
 }
 
 // Subscription is a topic filter with its options. The filter of a shared subscription is $share/group/filter.
@@ -108,7 +111,7 @@ type Subscription struct {
 	RetainHandling    byte // 0: send retained messages; 1: only if the subscription is new; 2: do not
 }
 
-// Unsubscribe removes subscriptions. The Unsubscribed effect has a reason code for each.
+// Unsubscribe removes subscriptions and claims. The Unsubscribed effect has a reason code for each.
 type Unsubscribe struct {
 	Connection uint64
 	Filters    []string // at least one

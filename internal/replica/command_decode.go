@@ -124,6 +124,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.instructed()
 	case kindCancelTimer:
 		return d.cancelTimer()
+	case kindClaim:
+		return d.claiming()
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:
@@ -176,6 +178,9 @@ func (d *decoder) end() *End {
 	}
 	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < level.Queues || !e.HasUnsent) {
 		d.Fail("unknown flags")
+	}
+	if flags&endClosure != 0 {
+		e.Closure = d.closure()
 	}
 	return e
 }

@@ -35,6 +35,7 @@ const (
 	kindResend
 	kindInstructions // Instructions, followed by a Publish or a Connect
 	kindCancelTimer
+	kindClaim // a Lease, followed by a Subscribe
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.
@@ -63,6 +64,7 @@ const (
 	endHasExpiry
 	endHasUnsent
 	endFailed
+	endClosure
 	endEnd
 )
 
@@ -116,14 +118,14 @@ func (c *Connect) Append(dst []byte) []byte {
 func (e *End) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindEnd, e.Connection)
 	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent) | bit(e.Failed, endFailed)
-	dst = append(dst, flags)
+	dst = append(dst, flags|bit(e.Closure != nil, endClosure))
 	if e.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(e.Expiry))
 	}
 	if e.HasUnsent {
 		dst = binary.AppendUvarint(dst, e.Unsent)
 	}
-	return dst
+	return e.Closure.append(dst)
 }
 
 // Append implements Command.
@@ -134,7 +136,7 @@ func (r *Release) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (s *Subscribe) Append(dst []byte) []byte {
-	dst = s.Queues.append(dst)
+	dst = s.Queues.append(s.Lease.appendPrefix(dst))
 	dst = s.appendHead(dst)
 	dst = binary.AppendUvarint(dst, uint64(s.ID))
 	for i := range s.Subscriptions {

@@ -60,6 +60,8 @@ func (m *Machine) holds(s *session, c *Condition, found *retainedEntry) bool {
 		return found != nil && found.Index == c.Index && found.Number == c.Number
 	case IfMine:
 		return found != nil && found.Message.Sender != nil && *found.Message.Sender == *m.senderOf(s)
+	case IfClaim:
+		return m.heldWith(c.Topic, c.Token)
 	}
 	return false
 }

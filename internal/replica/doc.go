@@ -13,6 +13,7 @@
 //	instructions        publishing under a condition (condition) or only once (once)
 //	timer*              delayed messages
 //	sender              the publisher of a stored message, and the scope of names that clients choose
+//	claim*              lines of connections for names, with tokens and leases
 //	session*            connections, sessions and wills, with their subscriptions and queued deliveries
 //	retained*           retained messages, and sending them to new subscriptions
 //	shared              shared subscriptions ($share/)

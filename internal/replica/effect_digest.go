@@ -24,6 +24,9 @@ func (r *Result) AppendDigest(dst []byte) []byte {
 			d.effect(e)
 		}
 	}
+	for i := range r.Claims {
+		d.claimEvent(&r.Claims[i])
+	}
 	if a := r.Answer; a != nil {
 		d.numbers(a.Index, uint64(a.Number), uint64(a.Failed))
 	}

@@ -59,6 +59,11 @@ func (m *Machine) Audit() error {
 		add(t.line.Holder, PoolTimers, 1)
 		add(t.line.Holder, PoolTimerBytes, t.size())
 	}
+	for _, l := range m.claims.lines.All() {
+		for t := l.first; t != nil; t = t.next {
+			add(holderOf(t.owner.client, t.owner.user), PoolClaims, 1+oneIf(t == t.owner.sorted()[0])*t.owner.cost())
+		}
+	}
 	jobBytes := 0
 	for _, q := range m.work.byName {
 		add(q.account.Holder, PoolQueues, 1)

@@ -55,6 +55,16 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		d.text(string(e.Value))
 	}
 	d.numbers(uint64(m.running.now))
+	d.numbers(m.claims.serial, m.claims.token, uint64(m.claims.used), uint64(m.claims.tickets), uint64(len(m.claims.lapsed)))
+	for _, l := range m.claims.lines.All() {
+		d.numbers(l.announced, uint64(l.length))
+		for t := l.first; t != nil; t = t.next {
+			d.text(string(t.owner.appendValue(t.appendValue(nil))))
+		}
+	}
+	for name := range m.sessions.present.All() {
+		d.text(name)
+	}
 	for i := range m.once.queue.Len() {
 		d.text(string((*m.once.queue.At(i)).appendValue(nil)))
 	}

@@ -37,6 +37,8 @@ type Limits struct {
 
 	OnceIDs int // IDs of messages that are remembered for OnceWindow
 
+	Claims int // places in the lines for claims; a connection may have SessionSubscriptions of them
+
 	Timers     int // number of delayed messages
 	TimerBytes int // their total size, including names, messageOverhead and timerOverhead
 
@@ -61,6 +63,7 @@ var DefaultLimits = Limits{
 	WorkQueues:           10_000,
 	Bans:                 10_000,
 	OnceIDs:              1 << 21,
+	Claims:               1 << 20,
 	Timers:               1 << 20,
 	TimerBytes:           1 << 30,
 	Entries:              1 << 20,
@@ -147,6 +150,13 @@ type Counts struct {
 	TimersCancelled uint64 `json:"timers_cancelled"` // timers that a client or an operator has cancelled
 	TimersRefused   uint64 `json:"timers_refused"`   // timers refused because of Limits, a share or a quota
 
+	ClaimsHeld    int    `json:"claims_held"`
+	ClaimsWaiting int    `json:"claims_waiting"` // places in line behind a holder or a vacant name
+	ClaimsVacant  int    `json:"claims_vacant"`  // names that wait for the end of their last holder's lease
+	ClaimsGranted uint64 `json:"claims_granted"`
+	ClaimsLost    uint64 `json:"claims_lost"`    // claims that ended with their lease
+	ClaimsRefused uint64 `json:"claims_refused"` // claims refused because of Limits
+
 	Applied  uint64 `json:"applied"`
 	Repeated uint64 `json:"repeated"`
 	Stale    uint64 `json:"stale"`
@@ -180,6 +190,8 @@ func (m *Machine) Counts() Counts {
 	c.Groups, c.WorkQueues = len(m.groups.byName), len(m.work.byName)
 	c.Bans, c.OnceIDs = len(m.bans.byTarget), len(m.once.byKey)
 	c.Timers, c.TimerBytes = len(m.timers.byID), m.timers.bytes
+	c.ClaimsVacant, c.ClaimsWaiting = len(m.claims.lapsed), m.claims.tickets-m.claims.lines.Len()
+	c.ClaimsHeld = m.claims.lines.Len() - c.ClaimsVacant
 	c.Entries, c.EntryBytes = len(m.keyValues.byKey), m.keyValues.bytes
 	return c
 }

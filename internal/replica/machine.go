@@ -25,6 +25,7 @@ type Machine struct {
 	bridges   bridges
 	keyValues keyValues
 	once      onceIDs
+	claims    claimTable
 	timers    timers
 	running   runningClock
 	tree      tree
@@ -91,6 +92,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
 	m.retained.expire(m.time)
 	m.forgetOnce()
+	if len(m.claims.lapsed) > 0 {
+		m.expireClaims()
+	}
 	m.expireBans(res)
 	m.runTimers(res)
 	if len(m.timers.next) > 0 {
@@ -117,6 +121,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	}
 	if len(m.work.due) > 0 {
 		m.assignJobs(res)
+	}
+	if m.claims.unsettled != nil {
+		m.settleClaims(res)
 	}
 	if m.drops != nil {
 		res.Drops, m.drops = m.drops, nil
@@ -213,6 +220,10 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	case *Publish:
 		if s := m.members.nodes[res.Node].overtaken[c.Connection]; s != nil {
 			return m.publishOvertaken(s, c, res)
+		}
+	case *End:
+		if m.noteClosure(c, res) {
+			return Applied
 		}
 	case *Tick:
 		return Applied

@@ -24,14 +24,15 @@ type node struct {
 	incarnation uint64 // 0 before its first transaction
 	next        uint64 // the number that its next transaction must have
 	connections map[uint64]*session
-	overtaken   map[uint64]*session // superseded connections that may still publish, by connection number; see overtake
-	suspectedBy []int               // members that consider this one down, ascending
-	partial     partial             // the command that this member is sending in pieces
-	deaths      uint64              // how often it was declared dead; not part of the replicated state
+	overtaken   map[uint64]*session  // superseded connections that may still publish, by connection number; see overtake
+	claimants   map[uint64]*claimant // by connection number, until the member reports the connection's Closure
+	suspectedBy []int                // members that consider this one down, ascending
+	partial     partial              // the command that this member is sending in pieces
+	deaths      uint64               // how often it was declared dead; not part of the replicated state
 }
 
 func newNode(member int) *node {
-	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}}
+	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}, claimants: map[uint64]*claimant{}}
 }
 
 // Approve says that the submitter's operator approves a next list of members (package membership). It replaces the submitter's earlier
@@ -186,6 +187,7 @@ func (m *Machine) Resettle(members int) {
 	for i := range m.members.nodes {
 		m.changes.drop(m.members.nodes[i])
 	}
+	m.settleClaims(&res)
 	m.resetMembers(members)
 	for _, s := range m.sessions.byClient {
 		s.conn = Conn{Number: 1} // incarnation 0 is never used by a node

@@ -49,6 +49,9 @@ func (m *Machine) releaseMember(n *node, res *Result) {
 	}
 	m.dropPieces(n)
 	m.endConnections(n, res)
+	for _, c := range n.claimants {
+		m.disown(c)
+	}
 	m.freeBridges(n.member)
 }
 

@@ -35,6 +35,9 @@ import (
 //	quota         user                   the limits that an operator has set for the user (account_quota.go)
 //	clock         -                      the time on the running clock (clock_running.go)
 //	once          index                  the ID of the message at that index, and until when it is remembered (once.go)
+//	claims        -                      the last token, and the last number of a claimant or ticket (claim_encoding.go)
+//	claimant      number                 a connection that has tickets, with its client ID and user
+//	ticket        number                 a claimant's place in the line for a name: lease, token, and until when it keeps the name vacant
 //	timers        -                      the last timer's ID, and the budget for publishing timers (timer_fire.go)
 //	timer         ID                     a delayed message, with its namespace, deadline, name and publisher (timer_encoding.go)
 //
@@ -66,6 +69,9 @@ const (
 	recordQuota     = 50
 	recordClock     = 60
 	recordOnce      = 61
+	recordClaims    = 70
+	recordClaimant  = 71
+	recordTicket    = 72
 	recordTimers    = 80
 	recordTimer     = 81
 )

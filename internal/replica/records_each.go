@@ -9,6 +9,7 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w.emit(&m.meta)
 	w.emit(&m.tree)
 	w.emit(&m.running)
+	w.claims(&m.claims)
 	for _, e := range m.once.byKey {
 		w.emit(e)
 	}

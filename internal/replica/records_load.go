@@ -44,10 +44,11 @@ type loader struct {
 	element       []byte  // the current record as Flush would write it
 	last          []byte  // the previous key
 	clients       interner
-	bodies        map[uint64]*body    // by id
-	sessions      map[uint64]*session // by createdAt
-	unused        int                 // loaded messages (bodies) that no loaded delivery refers to yet
-	missingGroups int                 // shared subscriptions that have members, but whose own record has not been read yet
+	bodies        map[uint64]*body     // by id
+	sessions      map[uint64]*session  // by createdAt
+	claimants     map[uint64]*claimant // by serial
+	unused        int                  // loaded messages (bodies) and claimants that no loaded delivery or ticket refers to yet
+	missingGroups int                  // shared subscriptions that have members, but whose own record has not been read yet
 }
 
 func (l *loader) load(key, value []byte) error {
@@ -122,6 +123,9 @@ var recordReaders = [256]func(*loader) record{
 	recordQuota:        (*loader).quota,
 	recordClock:        (*loader).runningClock,
 	recordOnce:         (*loader).once,
+	recordClaims:       (*loader).claims,
+	recordClaimant:     (*loader).claimant,
+	recordTicket:       (*loader).ticket,
 	recordTimers:       (*loader).timers,
 	recordTimer:        (*loader).timer,
 }

@@ -75,6 +75,7 @@ func (l *loader) connect(s *session) {
 	l.check(n.connections[s.conn.Number] == nil, "two sessions on one connection")
 	l.check(len(n.connections) < m.limits.Connections, "too many connections")
 	n.connections[s.conn.Number] = s
+	m.sessions.indexPresence(s)
 	m.chargeConnection(s, 1)
 }
 

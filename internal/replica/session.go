@@ -9,6 +9,7 @@ import (
 type sessions struct {
 	byClient map[string]*session
 	filters  topic.Trie[*session, subscriptionOptions] // the subscriptions of persistent sessions, except shared ones
+	present  topic.Names[*session]                     // the connected sessions, by topic.Presence
 
 	// The timers of disconnected sessions. A timer is urgent if a client may be waiting for its effect, such as a will.
 	urgentTimers, otherTimers schedule
@@ -108,6 +109,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	m.updateWorkers(s)
 	m.changes.touch(s)
 	n.connections[c.Connection] = s
+	m.sessions.indexPresence(s)
 	m.chargeConnection(s, 1)
 	res.effect(Connected, s)
 	if s.persistent {

@@ -21,6 +21,7 @@ func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 		s.queue.withdraw(e.Unsent)
 	}
 	m.afterDisconnect(s, e.PublishWill, res)
+	m.noteClosure(e, res)
 	return Applied
 }
 
@@ -55,6 +56,8 @@ func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.members.nodes[s.conn.Node].connections, s.conn.Number)
 	s.connected = false
+	m.sessions.indexPresence(s)
+	m.lapseClaims(s)
 	m.stopParking(s.bookmark)
 	m.chargeConnection(s, -1)
 	m.updateWorkers(s)

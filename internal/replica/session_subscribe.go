@@ -60,6 +60,10 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 			codes[i] = m.grantFrom(s, &c.Subscriptions[i], c.ID, *c.From)
 			continue
 		}
+		if c.claims(c.Subscriptions[i].Filter) {
+			codes[i] = m.claim(s, &c.Subscriptions[i], c, res)
+			continue
+		}
 		if c.joins(c.Subscriptions[i].Filter) {
 			codes[i] = m.joinQueue(s, &c.Subscriptions[i], c)
 			continue
@@ -97,7 +101,7 @@ func shared(filter string) bool {
 }
 
 func (c *Subscribe) allShared() bool {
-	return !slices.ContainsFunc(c.Subscriptions, func(s Subscription) bool { return !shared(s.Filter) && !c.joins(s.Filter) })
+	return !slices.ContainsFunc(c.Subscriptions, func(s Subscription) bool { return !shared(s.Filter) && !c.joins(s.Filter) && !c.claims(s.Filter) })
 }
 
 func (m *Machine) roomForSubscription(s *session, filter string) bool {
@@ -159,11 +163,12 @@ func (m *Machine) removeSubscription(s *session, filter string) {
 func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 	codes := make([]mqtt.ReasonCode, len(c.Filters))
 	for i, filter := range c.Filters {
+		left := m.unclaim(s, filter, res)
 		if w := m.workerOf(s, filter); w != nil {
 			m.removeWorker(w)
 		} else if _, known := s.subscriptions[filter]; known {
 			m.removeSubscription(s, filter)
-		} else {
+		} else if !left {
 			codes[i] = mqtt.NoSubscriptionExisted
 		}
 	}
