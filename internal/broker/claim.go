@@ -44,11 +44,20 @@ type claim struct {
 	left  atomic.Bool // the client has unsubscribed, so unsent notices are wrong; the writer reads it
 }
 
-// claiming is the part of a client's claims that its reader and writer use.
+// claiming is the state of a client that has subscribed to a claim.
 type claiming struct {
-	asked    bool         // the client has subscribed to a claim; only the reader uses it
-	held     atomic.Int32 // the number of names that the client has been told that it holds
-	byClient atomic.Bool  // the client has ended the connection
+	byName     map[string]*claim // owned by the apply goroutine
+	held       atomic.Int32      // the number of names that the client has been told that it holds
+	byClient   atomic.Bool       // the client has ended the connection
+	lastActive int64             // when the writer last had work, apart from the final packet; guarded by outbox.mu
+}
+
+// claims returns the client's claims by name. Only the apply goroutine may call it.
+func (c *client) claims() map[string]*claim {
+	if all := c.claiming.Load(); all != nil {
+		return all.byName
+	}
+	return nil
 }
 
 // claims reports whether the filter is that of a claim, and the state machine's level supports those.
@@ -74,8 +83,12 @@ func (q *request) wantClaims(p *mqtt.Subscribe) {
 		case err != nil:
 			q.refuse(i, err)
 		default:
-			q.lease, q.began, c.claiming.asked = new(lease), time.Now(), true
+			q.lease = new(lease)
 		}
+	}
+	if q.lease != nil {
+		q.began = time.Now()
+		c.claiming.CompareAndSwap(nil, &claiming{byName: map[string]*claim{}, lastActive: c.broker.elapsed()})
 	}
 }
 
@@ -115,15 +128,22 @@ func (d *dispatcher) forgetLeft(r *replica.Result) {
 }
 
 func (d *dispatcher) forgetClaim(c *client, name string) {
-	k := c.routes.claims[name]
+	k := c.claims()[name]
 	if k == nil {
 		return
 	}
 	if k.left.Store(true); k.told {
-		c.claiming.held.Add(-1)
+		c.claiming.Load().held.Add(-1)
 	}
-	delete(c.routes.claims, name)
+	delete(c.claims(), name)
 	d.broker.proof.claims.Add(-1)
+}
+
+// forgetClaims forgets the claims of a client whose connection has ended.
+func (d *dispatcher) forgetClaims(c *client) {
+	delete(d.broker.proof.untold, c)
+	d.broker.proof.claims.Add(-int64(len(c.claims())))
+	clear(c.claims())
 }
 
 // tellClaimants tells this node's clients about the claims that a transaction has given them, or put them in line for.
@@ -137,7 +157,7 @@ func (d *dispatcher) tellClaimants(r *replica.Result) {
 		if c == nil {
 			continue
 		}
-		switch k := c.routes.claims[e.Name]; {
+		switch k := c.claims()[e.Name]; {
 		case e.Kind == replica.Joined:
 			d.joined(c, e)
 		case e.Kind == replica.HolderChanged && k != nil && k.token != e.Token:
@@ -148,12 +168,10 @@ func (d *dispatcher) tellClaimants(r *replica.Result) {
 }
 
 func (d *dispatcher) joined(c *client, e *replica.ClaimEvent) {
-	k := c.routes.claims[e.Name]
+	k := c.claims()[e.Name]
 	if k == nil {
-		if k = new(claim); c.routes.claims == nil {
-			c.routes.claims = map[string]*claim{}
-		}
-		if c.routes.claims[e.Name] = k; d.broker.proof.claims.Add(1) == 1 {
+		k = new(claim)
+		if c.claims()[e.Name] = k; d.broker.proof.claims.Add(1) == 1 {
 			d.broker.proof.wanted.Raise()
 		}
 	}
@@ -173,7 +191,7 @@ func (d *dispatcher) tellClaim(c *client, name string, k *claim) {
 		}
 		if notice.State, notice.Token = "held", k.token; !k.told {
 			k.told = true
-			c.claiming.held.Add(1)
+			c.claiming.Load().held.Add(1)
 		}
 	}
 	var ids []uint32
@@ -196,7 +214,7 @@ func (o *outgoing) withdrawn() bool {
 
 // recheckClaims disconnects a client that has lost the right to one of its claims. It runs on the apply goroutine.
 func (c *client) recheckClaims() {
-	for name := range c.routes.claims {
+	for name := range c.claims() {
 		if !c.recheckClaim(name) {
 			return
 		}
@@ -216,24 +234,32 @@ func (c *client) recheckClaim(name string) bool {
 
 // noteEnd records whether an error of a read or write shows that the client has ended the connection. Unlike hasGone, it leaves out
 // net.ErrClosed, which a QUIC connection also returns after a time-out.
-func (c *claiming) noteEnd(err error) {
+func (c *client) noteEnd(err error) {
 	signs := []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
-	if slices.ContainsFunc(signs, func(sign error) bool { return errors.Is(err, sign) }) {
-		c.byClient.Store(true)
+	if all := c.claiming.Load(); all != nil && slices.ContainsFunc(signs, func(sign error) bool { return errors.Is(err, sign) }) {
+		all.byClient.Store(true)
+	}
+}
+
+// noteActive records that the client may have been sent a packet just now. The caller holds mu.
+func (o *outbox) noteActive() {
+	if all := o.client.claiming.Load(); all != nil {
+		all.lastActive = o.client.broker.elapsed()
 	}
 }
 
 // closure returns the report on a closed connection for its End command, or nil if it never had a claim.
 func (c *client) closure() *replica.Closure {
-	if !c.claiming.asked {
+	all := c.claiming.Load()
+	if all == nil {
 		return nil
 	}
-	report := &replica.Closure{ByClient: c.claiming.byClient.Load()}
+	report := &replica.Closure{ByClient: all.byClient.Load()}
 	o := &c.outbox
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closedFor == mqtt.KeepAliveTimeout {
-		report.Silence = min(time.Duration(c.broker.elapsed()-o.lastActive), replica.MaxLease)
+		report.Silence = min(time.Duration(c.broker.elapsed()-all.lastActive), replica.MaxLease)
 	}
 	return report
 }

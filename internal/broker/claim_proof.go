@@ -92,7 +92,7 @@ func (d *dispatcher) proved(submitted time.Time) {
 	}
 	for _, c := range slices.Collect(maps.Keys(p.untold)) {
 		delete(p.untold, c)
-		for name, k := range c.routes.claims {
+		for name, k := range c.claims() {
 			if k.token != 0 && !k.told {
 				d.tellClaim(c, name, k)
 			}
@@ -114,7 +114,8 @@ func (b *Broker) closeHolders() {
 
 // closeUnproven closes the connection if the client holds a name and the proof is too old, and reports whether this call has closed it.
 func (c *client) closeUnproven() bool {
-	if c.claiming.held.Load() == 0 || c.broker.proof.newerThan(proofLasts) || !c.close(mqtt.ServerBusy) {
+	all := c.claiming.Load()
+	if all == nil || all.held.Load() == 0 || c.broker.proof.newerThan(proofLasts) || !c.close(mqtt.ServerBusy) {
 		return false
 	}
 	c.broker.counters.unproven.Add(1)

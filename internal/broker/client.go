@@ -49,7 +49,6 @@ type client struct {
 	terse            bool   // the client wants no reason strings or user properties in acknowledgements
 	ownPositions     bool   // the client wants its messages' stream positions in acknowledgements
 	keepAlive        uint16 // seconds, as granted
-	askedKeepAlive   uint16 // seconds, as in CONNECT
 	id               string
 	streamKey        fair.Key // identifies the client to the stream, which takes commands from all clients fairly
 	program          *program // the embedding program that owns the client; nil for network clients
@@ -62,6 +61,7 @@ type client struct {
 	expiry           uint32     // the granted session expiry interval, in seconds
 	mayExtendSession bool       // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
 	endMatters       bool       // the client has a will, or a session that may outlive the connection
+	askedKeepAlive   uint16     // seconds, as in CONNECT
 	endWaiter        *endWaiter // set if endMatters
 	limits           session.Limits
 
@@ -74,7 +74,8 @@ type client struct {
 	isWorker        atomic.Bool // the client has received jobs from a work queue
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
 
-	unorderedSnapshots atomic.Int32 // size of the local snapshots that wait to be ordered
+	unorderedSnapshots atomic.Int32             // size of the local snapshots that wait to be ordered
+	claiming           atomic.Pointer[claiming] // nil until the client subscribes to a claim
 
 	received, sent traffic
 	dropped        atomic.Uint64 // messages that were dropped because the client's queue was full
@@ -86,7 +87,6 @@ type client struct {
 	handshake handshake
 	publisher publisher
 	releaser  releaser
-	claiming  claiming
 
 	backlog backlog
 	source  netio.Source

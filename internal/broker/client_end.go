@@ -53,7 +53,7 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 		return false
 	}
 	if o.writing || len(o.control) > 0 {
-		o.lastActive = o.client.broker.elapsed()
+		o.noteActive()
 	}
 	o.control = last(o.control, o.phase)
 	if o.phase == connected {
@@ -74,7 +74,7 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 // the connection has ended, before anything that may take time, so that a client which reconnects at once is not taken over and its will is
 // not sent [MQTT-3.14.4-3]. The socket is closed on another goroutine, because submitting blocks while the stream is full.
 func (c *client) end(err error) {
-	c.claiming.noteEnd(err)
+	c.noteEnd(err)
 	c.close(c.reason(err))
 	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
 	c.helpers.Go(func() { c.hangUp(sentDisconnect) })
@@ -125,7 +125,7 @@ func (c *client) reason(err error) mqtt.ReasonCode {
 // not reached other nodes yet and nothing followed it, the CONNECT is withdrawn instead.
 func (c *client) submitEnd(publishWill bool) bool {
 	c.awaitBacklog(0)
-	if !c.announced.Load() || c.endedInStream.Load() && !c.claiming.asked { // the End shortens the time for which names stay vacant
+	if !c.announced.Load() || c.endedInStream.Load() && c.claiming.Load() == nil { // the End shortens the time for which names stay vacant
 		return false
 	}
 	stream := c.broker.config.Stream

@@ -51,11 +51,10 @@ type routes struct {
 	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; they are not in subscriptions
-	claims        map[string]*claim       // by name
 	snapshots     int32                   // chunks of snapshots that wait for their markers; meanwhile no message may be left out
 	readsHistory  bool                    // a historyReader is running
+	woken         bool                    // the client is in dispatcher.woken
 	hit           hit
-	woken         bool // the client is in dispatcher.woken
 }
 
 // hit collects a client's subscriptions that match the current message.

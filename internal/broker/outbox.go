@@ -29,7 +29,6 @@ type outbox struct {
 	control    []byte                     // packets other than PUBLISH that wait to be sent; guarded by mu
 	leaving    int                        // bytes that the writer has taken from the queue; guarded by mu
 	lastReport int64                      // when acknowledgements were last reported to the stream; guarded by mu
-	lastActive int64                      // when the writer last had work, apart from the final packet; guarded by mu
 	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier; guarded by mu
 
 	aliases alias.Table // owned by the writer

@@ -107,7 +107,7 @@ func (o *outbox) gather(out *output) bool {
 		}
 	}
 	if o.phase == connected {
-		o.lastActive = out.now
+		o.noteActive()
 		o.reportDue() // tells the state machine about messages that have expired
 	}
 	o.leaving = out.cost.bytes
@@ -227,7 +227,7 @@ func (o *outbox) writePiece(piece []byte) (int, error) {
 
 // closeAfterError closes a connection after a failed write. No DISCONNECT is sent: the write may have ended within a packet.
 func (o *outbox) closeAfterError(err error) {
-	o.client.claiming.noteEnd(err)
+	o.client.noteEnd(err)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		o.client.closeSlow(0)
 	} else {

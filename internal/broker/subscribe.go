@@ -247,9 +247,7 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 		}
 		d.drop(c, filter)
 	}
-	delete(d.broker.proof.untold, c)
-	d.broker.proof.claims.Add(-int64(len(c.routes.claims)))
-	c.routes.claims = nil
+	d.forgetClaims(c)
 	return false
 }
 

@@ -617,6 +617,7 @@ func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
 				v.publish("t", 1)
 				v.publish("$to/eve", 1)
 				w.do(&replica.Publish{Connection: v.number, Message: *letter("t", 1, false), Instructions: &replica.Instructions{Once: "id"}})
+				w.do(later(v.number, "t", replica.Timer{Delay: replica.MaxDelay}))
 				v.ask(replica.Subscribe{Lease: &replica.Lease{}}, "$foxmq/claim/name")
 			}
 			if w.holds("eve", p) > 0 || w.lost(loss.QuotaRefused, fmt.Sprintf(`pool %q of user "eve"`, p))+w.lost(loss.QuotaFull, `of user "eve"`) == 0 {

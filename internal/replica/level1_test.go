@@ -117,6 +117,7 @@ func TestLevel1Limits(t *testing.T) {
 	limits.Replay, limits.WorkQueues = 0, 0  // from level 6 on
 	limits.OnceIDs = 0                       // from level 7 on
 	limits.Timers, limits.TimerBytes = 0, 0  // from level 7 on
+	limits.Claims = 0                        // from level 7 on
 	if want := releaseLimits(nil); limits != want {
 		t.Errorf("they are %+v, want %+v", limits, want)
 	}

@@ -1,0 +1,344 @@
+package broker_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+const (
+	held    = `PUBLISH $foxmq/claim/x {state:held,name:x,token:T}`
+	waiting = `PUBLISH $foxmq/claim/x {state:waiting,name:x}`
+)
+
+var tokens = regexp.MustCompile(`token:\d+`)
+
+// hears is like gets, but leaves out quotes and the values of tokens.
+func (p *peer) hears(want ...string) {
+	p.kit.t.Helper()
+	got := p.take()
+	for i := range got {
+		got[i] = tokens.ReplaceAllString(strings.NewReplacer(`\"`, "", `"`, "").Replace(got[i]), "token:T")
+		got[i] = strings.TrimSpace(timeProperty.ReplaceAllString(got[i], ""))
+	}
+	p.set(func() { p.got = got })
+	p.gets(want...)
+}
+
+func (p *peer) claim(name string, properties ...string) {
+	p.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "$foxmq/claim/" + name, QoS: 1}}, UserProperties: saying(properties...)})
+}
+
+func (p *peer) unclaim() {
+	p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"$foxmq/claim/x"}})
+}
+
+func aliveFor(seconds uint16) func(*mqtt.Connect) {
+	return func(c *mqtt.Connect) { c.KeepAlive = seconds }
+}
+
+// inLine connects a holder of the name x, with a keep alive of 10 s, and a client that waits for it.
+func (k *kit) inLine(v mqtt.Version, change ...func(*mqtt.Connect)) (holder, next *peer) {
+	k.t.Helper()
+	holder, next = k.join("holder", v, append(change, aliveFor(10))...), k.join("next", v, aliveFor(3000))
+	holder.claim("x")
+	holder.hears("SUBACK #1 01", held)
+	next.claim("x")
+	next.hears("SUBACK #1 01", waiting)
+	return holder, next
+}
+
+// pass lets virtual time pass, with the ticks that a node would submit.
+func (k *kit) pass(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); k.settle() {
+		time.Sleep(100 * time.Millisecond)
+		k.stream.tick()
+	}
+}
+
+// holdsAfter checks that a waiting client gets its name after the given time, and soon after.
+func (p *peer) holdsAfter(d time.Duration) {
+	p.kit.t.Helper()
+	p.kit.pass(d)
+	p.hears()
+	p.kit.pass(d/10 + 700*time.Millisecond)
+	p.hears(held)
+}
+
+func TestAClientThatLeavesPassesItsNameOnAtOnce(t *testing.T) {
+	for name, leave := range map[string]func(*peer){
+		"UNSUBSCRIBE": (*peer).unclaim,
+		"DISCONNECT":  func(p *peer) { p.send(&mqtt.Disconnect{}) },
+		"close":       (*peer).hangUp,
+	} {
+		for _, v := range versions {
+			for _, session := range []func(*mqtt.Connect){aliveFor(10), resuming} {
+				t.Run(name, func(t *testing.T) {
+					playAgreement(t, broker.Config{}, func(k *kit) {
+						holder, next := k.inLine(v, session)
+						third := k.join("third", v)
+						third.claim("x")
+						third.hears("SUBACK #1 01", waiting)
+						next.claim("x")
+						next.hears("SUBACK #1 01", waiting)
+						holder.claim("x")
+						holder.hears("SUBACK #1 01", held)
+						leave(holder)
+						next.hears(held)
+						third.hears()
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestTheNextHolderHearsTheWillFirst(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		holder, next := k.inLine(mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "t", Payload: []byte("will")} })
+		next.subscribe("t")
+		holder.hangUp()
+		next.hears("PUBLISH t will", held)
+	})
+}
+
+func TestANameStaysVacantForTheLease(t *testing.T) {
+	users := newTown("user", "secret")
+	users.guests = true
+	for name, c := range map[string]struct {
+		end   func(k *kit, holder *peer)
+		hears string
+		wait  time.Duration
+	}{
+		"silence":  {func(k *kit, _ *peer) { k.pass(16 * time.Second) }, "DISCONNECT 8d", 4 * time.Second},
+		"takeover": {func(k *kit, _ *peer) { k.join("holder", mqtt.V5) }, "DISCONNECT 8e", 20 * time.Second},
+		"operator": {func(k *kit, _ *peer) { _ = k.broker.Disconnect(k.t.Context(), "holder") }, "DISCONNECT 98", 20 * time.Second},
+		"ban": {func(k *kit, _ *peer) {
+			_, _ = k.broker.Ban(k.t.Context(), &replica.Ban{Target: replica.BanTarget{Kind: replica.BanClient, Value: "holder"}})
+		}, "DISCONNECT 98", 20 * time.Second},
+		"a protocol error": {func(_ *kit, p *peer) { p.connect() }, "DISCONNECT 82", 20 * time.Second},
+		"another lease": {func(k *kit, p *peer) {
+			p.claim("x", "lease=2s")
+			p.hears("SUBACK #1 01", held)
+			k.join("holder", mqtt.V5)
+		}, "DISCONNECT 8e", 2 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			playAgreement(t, users.config(), func(k *kit) {
+				holder, next := k.inLine(mqtt.V5)
+				c.end(k, holder)
+				holder.hears(c.hears, "closed")
+				next.holdsAfter(c.wait)
+			})
+		})
+	}
+}
+
+// Some libraries send no PINGREQ while messages arrive.
+func TestTheLeaseCountsFromTheLastPacket(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		holder, next := k.inLine(mqtt.V5)
+		holder.subscribe("t")
+		k.pass(14 * time.Second)
+		next.publish("t", "late", 0, 0)
+		next.holdsAfter(20 * time.Second)
+	})
+}
+
+func TestLostRightsEndAClaim(t *testing.T) {
+	users := newTown()
+	users.guests = true
+	playAgreement(t, users.config(), func(k *kit) {
+		holder, next := k.inLine(mqtt.V5)
+		users.change(k, func() { users.denied = []string{"other"} })
+		holder.hears()
+		users.change(k, func() { users.denied = []string{"$foxmq/claim/x"} })
+		holder.hears("DISCONNECT 87", "closed")
+		next.hears("DISCONNECT 87", "closed")
+	})
+}
+
+func TestANodeWithoutAProofClosesItsHolders(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		holder, next := k.inLine(mqtt.V5)
+		time.Sleep(9 * time.Second)
+		k.stream.freeze()
+		time.Sleep(2 * time.Second)
+		k.stream.resume()
+		holder.send(&mqtt.Pingreq{})
+		time.Sleep(5 * time.Second)
+		holder.hears("PINGRESP")
+
+		k.stream.freeze()
+		time.Sleep(replica.ClaimProofPeriod - time.Millisecond)
+		holder.hears("DISCONNECT 89", "closed")
+		time.Sleep(time.Hour / 2)
+		next.hears()
+		k.stream.resume()
+		next.holdsAfter(20 * time.Second)
+
+		next.unclaim()
+		time.Sleep(time.Second)
+		before := k.stream.count()
+		if time.Sleep(time.Minute); k.stream.count() != before || k.broker.Stats().Unproven != 1 {
+			t.Errorf("a node without claims goes on proving, or has closed %d holders", k.broker.Stats().Unproven)
+		}
+	})
+}
+
+func TestALaggingNodeAnnouncesNoClaim(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		k.stream.elsewhere(0, &replica.Connect{Connection: 1, ClientID: "far"})
+		k.stream.elsewhere(1, &replica.Subscribe{Connection: 1, Lease: &replica.Lease{}, Subscriptions: []replica.Subscription{{Filter: "$foxmq/claim/x"}}})
+		next := k.join("next", mqtt.V5)
+		next.claim("x")
+		next.hears("SUBACK #1 01", waiting)
+		k.stream.freeze()
+		time.Sleep(10 * time.Second)
+		k.stream.elsewhere(2, &replica.Unsubscribe{Connection: 1, Filters: []string{"$foxmq/claim/x"}})
+		next.hears()
+		k.stream.resume()
+		next.hears() // these proofs are old
+		time.Sleep(time.Second)
+		next.hears(held)
+	})
+}
+
+func TestNoNoticeFollowsUnsuback(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		holder := k.join("holder", mqtt.V5)
+		next := k.join("next", mqtt.V5, func(c *mqtt.Connect) { c.ReceiveMaximum = 1 })
+		holder.claim("x")
+		next.subscribe("t")
+		next.claim("x")
+		holder.publish("t", "1", 1, 1)
+		holder.publish("t", "2", 1, 2) // blocks the queue
+		holder.unclaim()
+		next.take()
+		next.unclaim()
+		next.hears("UNSUBACK #2 00")
+		next.puback(1)
+		next.hears("PUBLISH t 2 q1 #2")
+	})
+}
+
+func TestClaimsThatAreRefused(t *testing.T) {
+	playAgreement(t, broker.Config{MaxKeepAlive: time.Hour}, func(k *kit) {
+		p := k.dial("p", mqtt.V5)
+		p.connect(aliveFor(0))
+		p.gets("CONNACK 00 keepalive=3600")
+		p.claim("x")
+		p.getsUntimed("SUBACK #1 83 a claim needs a keep alive…")
+		for _, lease := range []string{"", "2", "0s", "-1s", "49h", "soon"} {
+			p.claim("x", "lease="+lease)
+			p.getsUntimed("SUBACK #1 83 foxmq-lease: want…")
+		}
+		for _, name := range []string{"", "+", "a/#", strings.Repeat("x", 1025)} {
+			p.claim(name, "lease=1s")
+			p.getsUntimed("SUBACK #1 8f want $foxmq/claim/NAME…")
+		}
+		p.claim("x", "lease=1s", "from=0")
+		p.getsUntimed("SUBACK #1 83 foxmq-from is not for claims…")
+		p.unclaim()
+		p.hears("UNSUBACK #2 11")
+		p.send(&mqtt.Subscribe{PacketID: 1, SubscriptionID: 7, UserProperties: saying("lease=1s"), Subscriptions: []mqtt.Subscription{
+			{Filter: "t"}, {Filter: "$foxmq/claim/x"}, {Filter: "$share/g/t"}, {Filter: "$share/g/$foxmq/claim/x"},
+		}})
+		p.getsUntimed("SUBACK #1 00 00 00 8f …", `PUBLISH $foxmq/claim/x "{\"state\":\"held\"…`)
+	})
+}
+
+func holderIs(client string) string {
+	return fmt.Sprintf("PUBLISH $foxmq/holder/x {name:x,holder:%s,user:,token:T}", client)
+}
+
+func TestHoldersCanBeWatched(t *testing.T) {
+	inBothSessions(t, broker.Config{}, aliveFor(3000), func(k *kit, wide, reader *peer) {
+		wide.subscribe("$foxmq/#", "#", "$foxmq/+/x")
+		holder, next := k.inLine(mqtt.V5)
+		reader.ask(1, mqtt.Subscription{Filter: "$foxmq/holder/#"})
+		reader.hears("SUBACK #1 00", holderIs("holder")+" retain")
+		holder.unclaim()
+		reader.hears(holderIs("next"))
+		k.join("next", mqtt.V5)
+		reader.hears("PUBLISH $foxmq/holder/x")
+		reader.snapshot(0, "$foxmq/holder/x")
+		reader.getsUntimed("SUBACK #1 00", "PUBLISH $foxmq/snapshot…")
+		next.hears(held, "DISCONNECT 8e", "closed")
+		wide.hears()
+	})
+}
+
+func online(level, client string, node int) string {
+	return fmt.Sprintf("PUBLISH $foxmq/presence/%s {client:%s,user:,node:%d}", level, client, node)
+}
+
+func TestPresence(t *testing.T) {
+	inBothSessions(t, broker.Config{}, aliveFor(3000), func(k *kit, _, reader *peer) {
+		reader.subscribe("t")
+		reader.ask(1, mqtt.Subscription{Filter: "$foxmq/presence/+"})
+		reader.hears("SUBACK #1 00", online("pub", "pub", 0)+" retain", online("reader", "reader", 0)+" retain")
+		will := func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "t", Payload: []byte("will")} }
+		k.join("a/b", mqtt.V311, will)
+		reader.hears(online("a%2Fb", "a/b", 0))
+		again := k.dial("a/b", mqtt.V5)
+		again.connect(will)
+		time.Sleep(time.Second) // the node gives the old connection time to end
+		reader.hears("PUBLISH t will", online("a%2Fb", "a/b", 0))
+		again.publish("t", "last", 0, 0)
+		k.settle()
+		again.hangUp()
+		reader.hears("PUBLISH t last", "PUBLISH t will", "PUBLISH $foxmq/presence/a%2Fb")
+
+		reader.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"$foxmq/presence/+"}})
+		reader.hears("UNSUBACK #2 00")
+		k.join("unseen", mqtt.V5)
+		reader.hears()
+	})
+}
+
+func TestWatchesAndClaimsEndWithTheConnection(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		holder, next := k.inLine(mqtt.V5, resuming)
+		holder.subscribe("$foxmq/presence/late", "$foxmq/holder/y")
+		holder.hangUp()
+		next.hears(held)
+		back := k.dial("holder", mqtt.V5)
+		back.connect(resuming)
+		back.gets("CONNACK 00 session present")
+		k.join("late", mqtt.V5).claim("y")
+		next.unclaim()
+		back.hears()
+	})
+}
+
+// The reader's queue is far too short for all clients of a node that dies.
+func TestPresenceComesAtTheReadersPace(t *testing.T) {
+	const clients = 3000
+	playAgreement(t, broker.Config{MaxQueuedMessages: 100}, func(k *kit) {
+		var come, gone []string
+		for i := range uint64(clients) {
+			id := fmt.Sprintf("c%05d", i)
+			k.stream.elsewhere(i, &replica.Connect{Connection: i + 1, ClientID: id})
+			come, gone = append(come, online(id, id, 1)+" retain"), append(gone, "PUBLISH $foxmq/presence/"+id)
+		}
+		reader := k.join("reader", mqtt.V5)
+		reader.ask(1, mqtt.Subscription{Filter: "$foxmq/presence/#"})
+		reader.hears(append(append([]string{"SUBACK #1 00"}, come...), online("reader", "reader", 0)+" retain")...)
+		reader.set(func() { reader.deaf = true })
+		for _, node := range []int{2, 3} {
+			k.stream.from(node, 0, &replica.Suspect{Member: 1, Incarnation: 1})
+		}
+		_, _ = k.broker.Order(k.t.Context(), fair.Key{}, &replica.Suspect{Member: 1, Incarnation: 1})
+		k.join("late", mqtt.V5)
+		reader.set(func() { reader.deaf = false })
+		reader.hears(append(gone, online("late", "late", 0))...)
+	})
+}
