@@ -76,4 +76,5 @@ func TestSendersComeByEveryWayAndCannotBeForged(t *testing.T) {
 	check("retained, persistent", subscribe("r2", "t", 600, asks), want)
 	check("history", subscribe("h1", "t", 0, fromStart), want)
 	check("history, persistent", subscribe("h2", "t", 600, fromStart), want)
+	check("delayed, history", subscribe("h3", "later", 0, fromStart), want)
 }
