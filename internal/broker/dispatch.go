@@ -54,6 +54,7 @@ type routes struct {
 	snapshots     int32                   // chunks of snapshots that wait for their markers; meanwhile no message may be left out
 	readsHistory  bool                    // a historyReader is running
 	woken         bool                    // the client is in dispatcher.woken
+	wantsSenders  bool                    // a SUBSCRIBE of this connection had foxmq-sender
 	hit           hit
 }
 

@@ -15,7 +15,7 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 		d.skipped = true
 		return
 	}
-	e := d.deliveryEntry(effect.Delivery, now)
+	e := d.deliveryEntry(c, effect.Delivery, now)
 	e.Free = e.Numbered || d.replay
 	if !d.replay {
 		e.Message.applied = now
@@ -44,7 +44,7 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 		for ; len(paused) > 0 && paused[0].Number <= u.Number; paused = paused[1:] {
 			entries = append(entries, pausedMark(paused[0].Index))
 		}
-		e := d.deliveryEntry(u.Delivery, now)
+		e := d.deliveryEntry(c, u.Delivery, now)
 		e.Free, e.Again, e.Received = true, u.Number < stored.Offered, u.Received
 		if c.shouldQueue(&e, u.Position.Index) {
 			traceQueued(&e)
@@ -57,10 +57,10 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 	return entries
 }
 
-func (d *dispatcher) deliveryEntry(delivery *replica.Delivery, now int64) session.Entry[outgoing] {
+func (d *dispatcher) deliveryEntry(c *client, delivery *replica.Delivery, now int64) session.Entry[outgoing] {
 	m := delivery.Message
 	expires := d.clock.expires(m, delivery.Time, now)
-	e := entry(outgoing{message: m, extras: extras(delivery.IDs, propertiesOf(delivery))}, delivery.QoS, expires)
+	e := entry(outgoing{message: m, extras: extras(delivery.IDs, c.propertiesFor(delivery))}, delivery.QoS, expires)
 	e.Retain = delivery.Retain
 	e.Number, e.Numbered = delivery.Number, delivery.QoS > 0
 	return e

@@ -45,6 +45,20 @@ func propertiesOf(d *replica.Delivery) []byte {
 	return additions{d.Order, d.Sender}.properties(d.Message, positionOfDelivery(d))
 }
 
+// propertiesFor is like propertiesOf, but also handles direct messages, which need no subscription. They name their sender if the
+// connection has asked for any senders. They never have a forged one, since a client cannot tell by which way a message has come.
+func (c *client) propertiesFor(d *replica.Delivery) []byte {
+	switch m := d.Message; {
+	case !m.Direct || d.Sender:
+		return propertiesOf(d)
+	case c.routes.wantsSenders:
+		return withSender(m.Properties, m.Sender)
+	case bytes.Contains(m.Properties, []byte(replica.SenderProperty)) && c.broker.hasShares():
+		return withSender(m.Properties, nil)
+	}
+	return nil
+}
+
 // withSender returns a copy of a message's properties that names the sender, which may be nil. The publisher's own properties of these names
 // are left out in any case. The result is never nil.
 func withSender(properties []byte, s *replica.Sender) []byte {
@@ -62,4 +76,9 @@ func withSender(properties []byte, s *replica.Sender) []byte {
 		all = all.Add(replica.SenderUserProperty, s.User)
 	}
 	return all.Add(replica.SenderClientProperty, s.ClientID)
+}
+
+// noteSenders remembers if the request has asked for senders. It runs on the apply goroutine.
+func (q *request) noteSenders() {
+	q.client.routes.wantsSenders = q.client.routes.wantsSenders || q.sender
 }

@@ -209,7 +209,7 @@ func (q *replayRequest) applied(d *dispatcher, r *replica.Result) {
 		case effect.Kind == replica.Paused:
 			batch = append(batch, pausedMark(q.index))
 		case effect.Kind == replica.Send && continued:
-			if e := d.deliveryEntry(effect.Delivery, d.now); c.shouldQueue(&e, effect.Delivery.Position.Index) {
+			if e := d.deliveryEntry(c, effect.Delivery, d.now); c.shouldQueue(&e, effect.Delivery.Position.Index) {
 				traceQueued(&e)
 				batch = append(batch, e)
 			}

@@ -171,7 +171,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		if !c.isWorker.Swap(true) {
 			c.outbox.whileConnected(func() { c.outbox.session.Work() })
 		}
-		e := d.deliveryEntry(job, d.now)
+		e := d.deliveryEntry(c, job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
 		if _, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
 			continue // the client may not read this dead letter; leave it assigned, since after a refusal it would come back at once

@@ -74,3 +74,11 @@ func (l *loader) namespace() namespace {
 	l.check(n.Kind == UserHolder || n.Kind == OperatorHolder, "namespace")
 	return n
 }
+
+// asksForSender reports whether a session has a subscription that matches the topic of a direct message and asks for senders.
+func (m *Machine) asksForSender(to *session, name string) (asks bool) {
+	if len(to.subscriptions) > 0 {
+		m.sessions.filters.Match(name, func(s *session, sub subscriptionOptions) { asks = asks || s == to && sub.sender })
+	}
+	return asks
+}

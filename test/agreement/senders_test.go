@@ -66,11 +66,18 @@ func TestSendersComeByEveryWayAndCannotBeForged(t *testing.T) {
 	}
 	check("delayed", timer, want)
 	check("without asking", plain, forged)
+	subscribe("inbox", "$to/inbox", 600, asks).Close()
+	for _, id := range []string{"timer", "plain", "inbox"} {
+		robot.Expect("PUBACK", &mqtt.Publish{Topic: "$to/" + id, QoS: 1, PacketID: 1, Forward: own})
+	}
+	check("direct", timer, want)
+	check("direct, without asking", plain, "a=b")
 	plain.MustSend(&mqtt.Publish{Topic: "later", Forward: own})
 	check("anonymous", timer, "a=b foxmq-sender-user= foxmq-sender-client=plain")
 
 	c.Restart(0)
 	check("queued", kit.Connect(t, c.Addr(0), mqtt.Connect{ClientID: "away", SessionExpiry: 600}), want)
+	check("direct, queued", kit.Connect(t, c.Addr(0), mqtt.Connect{ClientID: "inbox", SessionExpiry: 600}), want)
 	fromStart := slices.Clone(asks).Add("foxmq-from", "0")
 	check("retained", subscribe("r1", "t", 0, asks), want)
 	check("retained, persistent", subscribe("r2", "t", 600, asks), want)
