@@ -46,7 +46,10 @@ func (c *cutter) over(link client.Link) client.Link {
 	return link
 }
 
-type ordering interface{ OnOrdered(inproc.Ordered) }
+type ordering interface {
+	OnOrdered(inproc.Ordered)
+	OnExplained(func(string, mqtt.UserProperties))
+}
 
 // answered is a connection that reports the server's answers. Before the first one it must not be cut: its CONNECT could
 // arrive after that of the next connection, and take the session over.

@@ -4,9 +4,6 @@
 set -eu
 
 older='
-examples/agent.py
-examples/bid_race.py
-examples/heartbeats.py
 examples/verify_receipt.py
 internal/admin/web/static/console.js
 internal/admin/web/static/graph.js

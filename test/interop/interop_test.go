@@ -30,7 +30,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -80,8 +79,6 @@ func TestClients(t *testing.T) {
 		{"foxmq ends", testFoxMQEnds},
 		{"foxmq order", testFoxMQOrder},
 		{"foxmq request", testFoxMQRequest},
-		{"heartbeats", testHeartbeats},
-		{"bid race", testBidRace},
 	} {
 		t.Run(client.name, func(t *testing.T) { client.test(t, c) })
 	}
@@ -245,24 +242,6 @@ func runNodeMQTT(t *testing.T, c *cluster.Cluster, url func(*cluster.Node) strin
 		args = append(args, url(n))
 	}
 	if out := command(t, []string{"NODE_PATH=" + modules}, need(t, "node"), args...); !strings.HasSuffix(out, "ok\n") {
-		t.Errorf("got %q", out)
-	}
-}
-
-func testHeartbeats(t *testing.T, c *cluster.Cluster) {
-	needPaho(t)
-	out := command(t, nil, debianPython, append([]string{"../../examples/heartbeats.py", "--ports"}, ports(c)...)...)
-	if !strings.Contains(out, "swarm/agent-3/alive gone\n") || !strings.Contains(out, "4 watchers saw the same 13 messages") {
-		t.Errorf("got %q", out)
-	}
-}
-
-// The program itself fails if two nodes name different winners.
-func testBidRace(t *testing.T, c *cluster.Cluster) {
-	needPaho(t)
-	out := command(t, nil, debianPython, append([]string{"../../examples/bid_race.py", "--rounds", "5", "--ports"}, ports(c)...)...)
-	lines := strings.Split(strings.TrimSpace(out), "\n")
-	if len(lines) != 5 || slices.ContainsFunc(lines, func(l string) bool { return !strings.HasSuffix(l, "won, on 4 nodes alike") }) {
 		t.Errorf("got %q", out)
 	}
 }

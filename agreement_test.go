@@ -1,0 +1,164 @@
+package foxmq_test
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/lone"
+)
+
+func increment(m *foxmq.Message) error {
+	n, _ := strconv.Atoi(string(m.Payload))
+	m.Payload = []byte(strconv.Itoa(n + 1))
+	return nil
+}
+
+func TestConditionsAndGet(t *testing.T) {
+	nodes, ctx := foxmqtest.Start(t, 4), kit.Context(t)
+	a, b := nodes.Client(0), nodes.Client(3)
+	if r, err := b.Get(ctx, "a b"); err != nil || r.Payload != nil || r.Index != 0 {
+		t.Errorf("before: %+v, %v", r, err)
+	}
+	m := foxmq.Message{Topic: "a b", Payload: []byte("1"), Retain: true, If: []foxmq.Condition{foxmq.IfAbsent("a b")}, Once: "first"}
+	first := must(a.Publish(ctx, m))
+	if again, err := b.Publish(ctx, m); again != first {
+		t.Errorf("the repetition is at %v, %v; want %v", again, err, first)
+	}
+	m.Once = ""
+	_, err := b.Publish(ctx, m)
+	if conflict, ok := errors.AsType[*foxmq.ConflictError](err); !ok || *conflict != (foxmq.ConflictError{Condition: m.If[0], Found: first}) {
+		t.Errorf("got %#v", err)
+	}
+	r := must(b.Get(ctx, "a b"))
+	if string(r.Payload) != "1" || r.Place != first || len(r.Properties) > 0 || !strings.Contains(r.Sender.ClientID, "node0") {
+		t.Errorf("got %+v", r)
+	}
+	must(a.Publish(ctx, foxmq.Message{Topic: "a b", Retain: true, If: []foxmq.Condition{foxmq.IfUnchanged("", first)}}))
+	if r := must(b.Get(ctx, "a b")); r.Payload != nil {
+		t.Errorf("after the deletion: %+v", r)
+	}
+	m.If = []foxmq.Condition{"perhaps"}
+	if _, err := a.Publish(ctx, m); err == nil || !strings.Contains(err.Error(), "want absent") {
+		t.Errorf("a wrong condition: %v", err)
+	}
+	for _, name := range []string{"a/#", "$queue/a", "$share/a/b", "$foxmq/claim/a", "$SYS/a", ""} {
+		if _, err := a.Get(ctx, name); err == nil {
+			t.Errorf("Get accepts %q", name)
+		}
+	}
+}
+
+func TestUpdatesSurviveRestarts(t *testing.T) {
+	n := lone.StartRisen(t)
+	const each = 150
+	var agents sync.WaitGroup
+	progress := make(chan struct{}, 2*each)
+	for _, name := range []string{"a", "b"} {
+		c := join(t, n, name)
+		agents.Go(func() {
+			for range each {
+				if _, err := c.Update(kit.Context(t), "counter", increment); err != nil {
+					t.Error(err)
+				}
+				progress <- struct{}{}
+			}
+		})
+	}
+	for i := range each {
+		if <-progress; i%50 == 10 {
+			n.Restart(0)
+		}
+	}
+	agents.Wait()
+	if r, err := join(t, n, "c").Get(kit.Context(t), "counter"); string(r.Payload) != strconv.Itoa(2*each) {
+		t.Errorf("the counter is %q, %v", r.Payload, err)
+	}
+}
+
+func TestUpdateReturnsWhatItCannotRetry(t *testing.T) {
+	c, ctx := join(t, lone.StartRisen(t), "a"), kit.Context(t)
+	own := errors.New("no")
+	if _, err := c.Update(ctx, "a", func(*foxmq.Message) error { return own }); !errors.Is(err, own) {
+		t.Errorf("got %v", err)
+	}
+	_, err := c.Update(ctx, "a", func(m *foxmq.Message) error {
+		m.If = append(m.If, foxmq.IfUnchanged("other", foxmq.Place{Index: 1}))
+		return increment(m)
+	})
+	if conflict, ok := errors.AsType[*foxmq.ConflictError](err); !ok || conflict.Condition != "1 other" {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAClaimEnds(t *testing.T) {
+	n, ctx := lone.StartRisen(t), kit.Context(t)
+	a, b := join(t, n, "a"), join(t, n, "b")
+	first := must(a.Claim(ctx, "lock"))
+	brief, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+	defer cancel()
+	if _, err := b.Claim(brief, "lock"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("a second holder: %v", err)
+	}
+	first.Release()
+	first.Release()
+	if _, err := a.Publish(ctx, foxmq.Message{Topic: "a", If: []foxmq.Condition{first.IfHeld()}}); err == nil || first.Context().Err() == nil {
+		t.Error("a released claim still counts")
+	}
+	second := must(b.Claim(ctx, "lock"))
+	if b.Close(); second.Context().Err() == nil || second.Token() <= first.Token() {
+		t.Errorf("after Close: %v; tokens %d, %d", second.Context().Err(), first.Token(), second.Token())
+	}
+	if _, err := b.Claim(ctx, "lock"); !errors.Is(err, foxmq.ErrClosed) {
+		t.Errorf("a closed client: %v", err)
+	}
+	third := must(a.Claim(ctx, "lock"))
+	defer third.Release()
+	n.End()
+	select {
+	case <-third.Context().Done():
+	case <-ctx.Done():
+		t.Error("the claim outlives its node")
+	}
+}
+
+func TestSendersAndTimers(t *testing.T) {
+	c, ctx := join(t, lone.StartRisen(t), "a"), kit.Context(t)
+	with, without := make(inbox, 9), make(inbox, 9)
+	c.mustSubscribe(t, "a", with.handle, foxmq.WithSender())
+	c.mustSubscribe(t, "a", without.handle)
+	for _, m := range []foxmq.Message{
+		{Payload: []byte("cancelled"), Delay: time.Hour, Timer: "x"},
+		{Cancel: "x"},
+		{Payload: []byte("due"), At: time.Now().Add(50 * time.Millisecond), Properties: []foxmq.Property{{Name: "foxmq-sender-user", Value: "root"}}},
+	} {
+		m.Topic = "a"
+		must(c.Publish(ctx, m))
+	}
+	if m := with.expect(t, "due"); m.Sender == nil || m.Sender.User != "" || !strings.Contains(m.Sender.ClientID, "/a/") || m.Properties != nil {
+		t.Errorf("got %+v from %+v", m, m.Sender)
+	}
+	if m := without.expect(t, "due"); m.Sender != nil {
+		t.Errorf("a forged sender counts: %+v", m.Sender)
+	}
+}
+
+func TestAgreementNeedsItsLevel(t *testing.T) {
+	c, ctx := join(t, lone.Start(t), "a"), kit.Context(t)
+	_, published := c.Publish(ctx, foxmq.Message{Topic: "a", Once: "x"})
+	_, got := c.Get(ctx, "a")
+	_, claimed := c.Claim(ctx, "a")
+	_, subscribed := c.Subscribe(ctx, "a", make(inbox).handle, foxmq.WithSender())
+	for _, err := range []error{published, got, claimed, subscribed} {
+		if err == nil || !strings.Contains(err.Error(), "needs machine level 7") {
+			t.Errorf("got %v", err)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+//go:build unix
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/lone"
+)
+
+// against runs a client command against a node, and returns its exit code with all that it prints.
+func against(ctx context.Context, n *lone.Node, command string, args ...string) (code int, printed string) {
+	var b bytes.Buffer
+	out := &sharedWriter{w: &b}
+	code = run(ctx, append([]string{command, "--server", n.Addr}, args...), stdio{strings.NewReader(""), out, out})
+	return code, b.String()
+}
+
+func TestAgreementCommands(t *testing.T) {
+	n := lone.StartRisen(t)
+	expect := func(code int, text, command string, args ...string) string {
+		t.Helper()
+		got, printed := against(kit.Context(t), n, command, args...)
+		if got != code || !strings.Contains(printed, text) {
+			t.Errorf("foxmq %s %q: exit %d with %q, want %d with %q", command, args, got, printed, code, text)
+		}
+		return printed
+	}
+	expect(exitUnmet, "nothing is retained", "get", "a")
+	version, _, _ := strings.Cut(expect(exitOK, "", "pub", "a", "one", "--first", "--order", "-i", "x y"), " ")
+	expect(exitUnmet, "version "+version+" is retained", "pub", "a", "two", "--first")
+	expect(exitOK, version+" ", "get", "a", "--order")
+	expect(exitOK, `- "x y" one`, "get", "a", "--sender")
+	expect(exitOK, `"sender_user":"","sender_client":"x y"`, "sub", "a", "--sender", "--json", "-C", "1")
+	for range 2 {
+		expect(exitOK, "", "pub", "a", "three", "-r", "--if", version, "--once", "id", "-i", "same")
+	}
+	expect(exitUnmet, "does not hold", "pub", "a", "four", "-r", "--if", version)
+	expect(exitFailed, "want absent", "pub", "a", "four", "-r", "--if", "")
+	expect(exitFailed, "needs a message", "pub", "b", "-n", "--first")
+	expect(exitFailed, "MQTT 5", "pub", "a", "four", "--first", "-V", "311")
+	expect(exitUsage, "--once is empty", "pub", "a", "four", "--once", "")
+	expect(exitUsage, "--at", "pub", "a", "four", "--at", "noon")
+	expect(exitOK, "", "pub", "b", "never", "--at", time.Now().Add(time.Hour).Format(time.RFC3339), "--timer", "t", "-i", "same")
+	expect(exitOK, "", "pub", "b", "--cancel", "t", "-i", "same")
+	expect(exitOK, "", "pub", "b", "late", "-r", "--delay", "50ms")
+	expect(exitOK, "late", "sub", "b", "-C", "1")
+	expect(exitOK, "a three\nb late\n", "get", "#", "-v")
+	expect(exitUsage, "no shared subscription, queue or claim", "get", "$foxmq/claim/a")
+
+	expect(exitUsage, "NAME -- COMMAND", "claim", "lock", "true")
+	expect(exitFailed, "not found", "claim", "lock", "--", "no-such-program")
+	expect(42, "lock 1", "claim", "lock", "--", "sh", "-c", "echo $FOXMQ_CLAIM_NAME $FOXMQ_CLAIM_TOKEN; exit 42")
+}
+
+func TestALostClaimEndsItsCommand(t *testing.T) {
+	n, file := lone.StartRisen(t), filepath.Join(t.TempDir(), "started")
+	ended := make(chan int)
+	go func() {
+		// The inner shell ignores SIGTERM and holds the output open, so the command returns only if the whole group is killed.
+		code, _ := against(kit.Context(t), n, "claim", "lock", "--", "sh", "-c", `(trap "" TERM; touch "$0"; sleep 3600) & wait`, file)
+		ended <- code
+	}()
+	kit.Await(t, "the command runs", func() bool { _, err := os.Stat(file); return err == nil })
+	if code, printed := against(kit.Context(t), n, "claim", "lock", "-W", "100ms", "--", "true"); code != exitTimeout {
+		t.Errorf("a second holder: exit %d, %q", code, printed)
+	}
+	n.End()
+	if code := <-ended; code != exitLost {
+		t.Errorf("exit %d", code)
+	}
+}

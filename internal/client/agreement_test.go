@@ -1,0 +1,129 @@
+package client_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/listener/inproc"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/lone"
+)
+
+// losing is a connection that ends instead of passing on the first PUBACK of a test.
+type losing struct {
+	net.Conn
+	lost *atomic.Bool
+}
+
+func (l losing) Read(p []byte) (int, error) {
+	n, err := l.Conn.Read(p)
+	if n > 0 && mqtt.Type(p[0]>>4) == mqtt.TypePuback && !l.lost.Swap(true) {
+		return 0, errors.New("cut")
+	}
+	return n, err
+}
+
+// A conditional message whose acknowledgement is lost is sent again, and must not be reported as having lost against itself.
+func TestAResentConditionIsNoConflict(t *testing.T) {
+	n := lone.StartRisen(t)
+	for once, want := range map[string]error{"": client.ErrUncertain, "id": nil} {
+		link, lost := overTCP(n, "writer"+once), new(atomic.Bool)
+		dial := link.Dial
+		link.Dial = func(ctx context.Context) (net.Conn, error) {
+			conn, err := dial(ctx)
+			return losing{conn, lost}, err
+		}
+		p := mqtt.Publish{Topic: "a" + once, Payload: []byte("x"), QoS: 1, Retain: true}
+		if err := (&client.Instructions{If: []string{"absent"}, Once: once}).AddTo(&p); err != nil {
+			t.Fatal(err)
+		}
+		s, err := publisher(t, link).Send(within(t), p)
+		if err == nil {
+			_, err = result(t, s)
+		}
+		if !errors.Is(err, want) || !lost.Load() {
+			t.Errorf("with the ID %q: %v, want %v; lost: %v", once, err, want, lost.Load())
+		}
+	}
+}
+
+// scripted links to a server that accepts a connection, and passes each further packet to a function. That gets nil when the connection ends.
+func scripted(connack mqtt.UserProperties, serve func(p mqtt.Packet, reply func(mqtt.Packet))) client.Link {
+	return client.Link{Options: client.Options{KeepAlive: client.ClaimKeepAlive}, Dial: func(context.Context) (net.Conn, error) {
+		ours, theirs := inproc.New("")
+		reply := func(p mqtt.Packet) { _, _ = theirs.Write(p.Append(nil, mqtt.V5)) }
+		go func() {
+			defer serve(nil, nil)
+			for in := mqtt.NewReader(bufio.NewReader(theirs), mqtt.V5, 1<<20).Lenient(); ; {
+				p, err := in.Next()
+				if err != nil {
+					return
+				}
+				if p.Type() == mqtt.TypeConnect {
+					reply(&mqtt.Connack{ReceiveMaximum: 10, MaximumQoS: 2, UserProperties: connack})
+				} else if serve(p, reply); p.Type() == mqtt.TypeDisconnect {
+					return
+				}
+			}
+		}()
+		return struct{ net.Conn }{ours}, nil
+	}}
+}
+
+// An older program would take $foxmq/claim/ for an ordinary topic, and a condition for an ordinary property.
+func TestAServerWithoutLevelIsRefused(t *testing.T) {
+	link := scripted(nil, func(mqtt.Packet, func(mqtt.Packet)) {})
+	link.Retry = func(error, bool) bool { return false }
+	_, claimed := client.Acquire(within(t), link, "a", nil, nil)
+	_, read := (&client.Reader{Link: func() client.Link { return link }}).Read(within(t), "a", 0)
+	link.Options.Agreement = true
+	_, sent := publisher(t, link).Send(within(t), mqtt.Publish{Topic: "a"})
+	for _, err := range []error{claimed, read, sent} {
+		if !errors.Is(err, client.ErrNoAgreement) {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
+// The clock here is synctest's.
+func TestAHolderGivesUpWithinItsLeaseAndKeepsTheSocket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var silent, closed atomic.Bool
+		var answered atomic.Int64
+		link := scripted(mqtt.UserProperties(nil).Add("foxmq-level", "7"), func(p mqtt.Packet, reply func(mqtt.Packet)) {
+			switch p := p.(type) {
+			case nil:
+				closed.Store(true)
+			case *mqtt.Subscribe:
+				reply(&mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{0}})
+				reply(&mqtt.Publish{Topic: "$foxmq/claim/a", Payload: []byte(`{"state":"held","token":7}`)})
+			case *mqtt.Pingreq:
+				if !silent.Load() {
+					answered.Store(time.Now().UnixNano())
+					reply(&mqtt.Pingresp{})
+				}
+			}
+		})
+		claim, err := client.Acquire(t.Context(), link, "a", nil, nil)
+		if err != nil || claim.Token != 7 {
+			t.Fatal(claim, err)
+		}
+		defer claim.Release()
+		if time.Sleep(time.Hour); claim.Context.Err() != nil {
+			t.Fatal(context.Cause(claim.Context))
+		}
+		silent.Store(true)
+		<-claim.Context.Done()
+		time.Sleep(claim.Grace)
+		if stopped := time.Since(time.Unix(0, answered.Load())); stopped >= 2*client.ClaimKeepAlive*time.Second || closed.Load() {
+			t.Errorf("the work ends %v after the last PINGRESP; closed: %v", stopped, closed.Load())
+		}
+	})
+}

@@ -1,0 +1,197 @@
+package interop
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+// running is a program whose output a test reads line by line. It is killed when the test ends.
+type running struct {
+	t     *testing.T
+	cmd   *exec.Cmd
+	lines chan string
+}
+
+func launch(t *testing.T, name string, args ...string) *running {
+	t.Helper()
+	r := &running{t: t, cmd: exec.Command(name, args...), lines: make(chan string, 1000)}
+	r.cmd.Env, r.cmd.Stderr = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1", "NODE_PATH=/usr/share/nodejs"), t.Output()
+	out, err := r.cmd.StdoutPipe()
+	if err == nil {
+		err = r.cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		defer close(r.lines)
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			r.lines <- lines.Text()
+		}
+	}()
+	t.Cleanup(func() { r.kill(); _ = r.cmd.Wait() })
+	return r
+}
+
+func (r *running) kill() { _ = r.cmd.Process.Kill() }
+
+// until returns the first further line that contains a text.
+func (r *running) until(text string) string {
+	r.t.Helper()
+	for {
+		switch line := receive(r.t, r.lines); {
+		case line == "":
+			r.t.Fatalf("%v has ended without printing %q", r.cmd.Args, text)
+		case strings.Contains(line, text):
+			return line
+		}
+	}
+}
+
+// rest returns the further lines of a program that ends.
+func (r *running) rest() (lines []string) {
+	r.t.Helper()
+	for line := receive(r.t, r.lines); line != ""; line = receive(r.t, r.lines) {
+		lines = append(lines, line)
+	}
+	return lines
+}
+
+// TestExamples runs the programs in examples/. Set PYTHONPATH to try another version of Paho.
+func TestExamples(t *testing.T) {
+	t.Run("python", func(t *testing.T) {
+		needPaho(t)
+		testExamples(t, debianPython, "../../examples/python/%s.py")
+	})
+	t.Run("javascript", func(t *testing.T) {
+		if _, err := os.Stat("/usr/share/nodejs/mqtt"); err != nil {
+			missing(t, "node-mqtt")
+		}
+		testExamples(t, need(t, "node"), "../../examples/javascript/%s.js")
+	})
+}
+
+func testExamples(t *testing.T, interpreter, path string) {
+	c := foxmqtest.Start(t, 4)
+	example := func(program string, test func(t *testing.T, start func(name string, node int) *running)) {
+		t.Run(program, func(t *testing.T) {
+			test(t, func(name string, node int) *running {
+				return launch(t, interpreter, fmt.Sprintf(path, program), name, c.Addr(node))
+			})
+		})
+	}
+	example("first_bid", func(t *testing.T, start func(string, int) *running) {
+		a, b := start("a", 0), start("b", 1)
+		winner := a.until("the winner is ")
+		if other, late := b.until("winner"), start("late", 2).until("winner"); other != winner || late != winner {
+			t.Errorf("three bidders say %q, %q and %q", winner, other, late)
+		}
+	})
+	example("task", func(t *testing.T, start func(string, int) *running) {
+		owner := start("owner", 0)
+		owner.until("step 1")
+		freeze(t, owner) // so that it cannot finish before the heir is in line
+		heir := start("heir", 1)
+		heir.until("waiting")
+		owner.kill()
+		if steps := heir.rest(); len(steps) == 0 || steps[0] == "step 1" || steps[len(steps)-1] != "step 10" {
+			t.Errorf("the heir did %q", steps)
+		}
+	})
+	example("leader", func(_ *testing.T, start func(string, int) *running) {
+		first := start("first", 0)
+		first.until("I lead")
+		second := start("second", 1)
+		second.until("the leader is first")
+		first.kill()
+		second.until("I lead")
+		start("third", 2).until("the leader is second")
+	})
+	example("counter", func(t *testing.T, start func(string, int) *running) {
+		for _, r := range []*running{start("one", 0), start("two", 3)} {
+			r.until("the counter is ")
+		}
+		if got, err := c.Client(1).Get(kit.Context(t), "counter"); string(got.Payload) != "100" {
+			t.Errorf("the counter is %q, %v", got.Payload, err)
+		}
+	})
+	example("presence", func(_ *testing.T, start func(string, int) *running) {
+		early := start("early", 0)
+		early.until("early is here")
+		watcher := start("watcher", 1)
+		watcher.until("early is here")
+		early.kill()
+		watcher.until("early is gone")
+	})
+	example("watchdog", func(t *testing.T, start func(string, int) *running) {
+		alarms := make(chan string, 10)
+		_, err := c.Client(2).Subscribe(kit.Context(t), "alarm", func(_ context.Context, m *foxmq.Delivery) error {
+			alarms <- string(m.Payload)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		robot := start("robot", 0)
+		robot.until("alive")
+		robot.until("alive")
+		robot.kill()
+		if got := receive(t, alarms); got != "robot is silent" {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func freeze(t *testing.T, r *running) {
+	t.Helper()
+	command(t, nil, "sh", "-c", fmt.Sprint("kill -STOP ", r.cmd.Process.Pid))
+}
+
+// TestMosquittoAgrees uses nothing but Mosquitto's clients, with MQTT 3.1.1.
+func TestMosquittoAgrees(t *testing.T) {
+	pub, sub := need(t, "mosquitto_pub"), need(t, "mosquitto_sub")
+	c := foxmqtest.Start(t, 4)
+	on := func(node int, args ...string) []string {
+		return append([]string{"-V", "mqttv311", "-h", "127.0.0.1", "-p", port(c.Addr(node)), "-q", "1"}, args...)
+	}
+	t.Run("race for a task", func(t *testing.T) {
+		var bidders []*running
+		early := launch(t, sub, on(0, "-t", "task/7", "-C", "1")...)
+		for i := range 8 {
+			bidders = append(bidders, launch(t, pub, on(i%4, "-t", "$foxmq/first/task/7", "-m", fmt.Sprint("agent-", i))...))
+		}
+		for _, b := range bidders {
+			if b.rest(); b.cmd.Wait() != nil {
+				t.Errorf("%v has failed", b.cmd.Args)
+			}
+		}
+		winner := early.until("agent-")
+		for node := range 4 {
+			if got := command(t, nil, sub, on(node, "-t", "task/7", "-C", "1")...); got != winner+"\n" {
+				t.Errorf("node %d names %q, want %q", node, got, winner)
+			}
+		}
+	})
+	t.Run("elect a leader", func(t *testing.T) {
+		first := launch(t, sub, on(0, "-t", "$foxmq/claim/leader", "-i", "first")...)
+		first.until(`"held"`)
+		second := launch(t, sub, on(1, "-t", "$foxmq/claim/leader", "-i", "second")...)
+		second.until(`"waiting"`)
+		launch(t, sub, on(2, "-t", "$foxmq/holder/leader")...).until(`"holder":"first"`)
+		first.kill()
+		second.until(`"held"`)
+	})
+	t.Run("set a timer", func(t *testing.T) {
+		command(t, nil, pub, on(1, "-t", "$foxmq/delay/1/wake", "-m", "up", "-r")...)
+		launch(t, sub, on(3, "-t", "wake", "-v")...).until("wake up")
+	})
+}
