@@ -115,13 +115,15 @@ func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
 }
 
 // newListCommand completes a command that gets a list from a node. It prints the list with the function write or, with --json, as sent.
-// A path that ends in "?NAME=" takes the command's optional argument as that parameter.
+// A path that ends in "NAME=" takes the command's optional argument as that parameter.
 func newListCommand[T any](cmd *cobra.Command, path, jsonHelp string, write func(*cobra.Command, *T) error) *cobra.Command {
 	asJSON := cmd.Flags().Bool("json", false, jsonHelp)
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		target, _, _ := strings.Cut(path, "?")
+		target := path
 		if len(args) > 0 {
-			target = path + url.QueryEscape(args[0])
+			target += url.QueryEscape(args[0])
+		} else if strings.HasSuffix(path, "=") {
+			target = path[:strings.LastIndexAny(path, "?&")]
 		}
 		answer, err := node.ask(cmd.Context(), http.MethodGet, target, nil)
 		if err != nil {

@@ -74,7 +74,7 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 		newRun(), newCheck(), newDev(), newAddressBook(), newVersion(),
 		newPub(), newSub(), newGet(), newClaim(), newRequest(), newReply(), newReceipt(), newBench(),
 		newUser(), newToken(), newBan(), newDisconnect(), newQuota(),
-		newQueue(), newRetained(), newHistory(), newBridge(),
+		newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge(),
 		newHealth(), newStatus(), newTrace(),
 		newMembers(), newLevel(), newDrain(), newFound(), newBackup(), newRestore(), newLog(),
 	)

@@ -17,9 +17,14 @@ type timerID struct {
 
 func (s *Server) agreementRoutes() []route {
 	return routesIf(s.cfg.Cluster != nil && s.cfg.CancelTimer != nil,
+		operation("GET /v1/claims", tokens.Viewer, "Claims with their holders, by name", s.listClaims),
 		operation("GET /v1/timers", tokens.Viewer, "Delayed messages, the earliest first", s.listTimers),
 		operation("DELETE /v1/timers/{id}", tokens.Administrator, "Remove a delayed message", ordered(s.cancelTimer)),
 	)
+}
+
+func (s *Server) listClaims(ctx context.Context, q *inspect.ClaimQuery) (inspect.ClaimList, error) {
+	return s.cfg.Cluster.Claims(ctx, q)
 }
 
 func (s *Server) listTimers(_ context.Context, q *inspect.TimerQuery) (inspect.TimerList, error) {

@@ -50,6 +50,7 @@ func TestFourNodes(t *testing.T) {
 	b.t = t
 	b.step("markup", b.markup)
 	b.step("queues", b.queues, "400")
+	b.step("agreement", b.agreement)
 	b.step("users", b.users, "409")
 	b.step("quotas", b.quotas, "400")
 	b.step("history", b.history, "400")

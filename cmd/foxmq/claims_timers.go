@@ -1,0 +1,47 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+func newClaims() *cobra.Command {
+	return newListCommand(&cobra.Command{Use: "claims [PREFIX]", Short: "List the claims with their holders", Args: arguments(0, 1)},
+		"/v1/claims?limit=10000&prefix=", "show them as JSON",
+		func(cmd *cobra.Command, list *inspect.ClaimList) error {
+			t := newTable(cmd.OutOrStdout(), "NAME\tHOLDER\tUSER\tNODE\tTOKEN\tWAITING\tSTATE")
+			for _, c := range list.Claims {
+				if c.Token == 0 {
+					fmt.Fprintf(t, "%s\t-\t-\t-\t-\t%d\tvacant until %s\n", printable(c.Name), c.Waiting, c.VacantUntil.Format(time.RFC3339))
+					continue
+				}
+				fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\theld since %s\n",
+					printable(c.Name), printable(c.Holder), printable(cmp.Or(c.User, "-")), c.Node, c.Token, c.Waiting, c.Since.Format(time.RFC3339))
+			}
+			if list.Cursor != "" {
+				defer warn(cmd.ErrOrStderr(), fmt.Sprintf("only the first %d are listed; give a longer prefix", len(list.Claims)))
+			}
+			return t.Flush()
+		})
+}
+
+func newTimers() *cobra.Command {
+	return newListCommand(&cobra.Command{Use: "timers", Short: "List the delayed messages, the earliest first", Args: arguments(0, 0)},
+		"/v1/timers?limit=10000", "show them as JSON",
+		func(cmd *cobra.Command, list *inspect.TimerList) error {
+			t := newTable(cmd.OutOrStdout(), "ID\tDUE\tTOPIC\tNAME\tUSER\tCLIENT\tBYTES")
+			for _, m := range list.Timers {
+				fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%d\n", m.ID, m.DueAt.Format(time.RFC3339),
+					printable(m.Topic), printable(cmp.Or(m.Name, "-")), printable(cmp.Or(m.User, "-")), printable(m.ClientID), m.Size)
+			}
+			if len(list.Timers) < list.Total {
+				defer warn(cmd.ErrOrStderr(), fmt.Sprintf("only the first %d of %d are listed", len(list.Timers), list.Total))
+			}
+			return t.Flush()
+		})
+}

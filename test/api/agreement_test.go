@@ -1,0 +1,58 @@
+package api
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/cluster"
+)
+
+func TestAgreement(t *testing.T) {
+	t.Parallel()
+	_, nodes := start(t, cluster.Config{Nodes: 4})
+	a, b := nodes[0], nodes[3]
+
+	const bid = `{"topic": "bid", "payload": "1", "retain": true, "if": ["absent"]`
+	first := decode[admin.Published](t, a.expect("POST /v1/publish", bid+`, "once": "x"}`, 200, ""))
+	version := fmt.Sprint(first.Index)
+	equal(t, "the latest version", get[inspect.Message](b, "/v1/retained/bid?latest=true").Version, version)
+	equal(t, "a repetition", decode[admin.Published](t, b.expect("POST /v1/publish", bid+`, "once": "x"}`, 200, "")), first)
+	unmet := decode[admin.Error](t, b.expect("POST /v1/publish", bid+"}", 409, "CONDITION_FAILED"))
+	equal(t, "the refusal", unmet.Failed+" "+unmet.Version, "absent "+version)
+	b.expect("POST /v1/publish", `{"topic": "bid", "if": ["perhaps"]}`, 400, "want absent")
+	b.expect("POST /v1/publish", `{"topic": "bid", "delay": "soon"}`, 400, "delay: want")
+	b.expect("GET /v1/retained/none?latest=true", "", 404, "")
+	if m := b.watch("filter=bid&retained=true&sender=true")(); !strings.HasPrefix(m.From, inspect.OwnClients) || m.Properties.User != nil {
+		t.Errorf("with its sender: %+v", m)
+	}
+
+	a.expect("POST /v1/publish", `{"topic": "later", "delay": "2h"}`, 200, "")
+	a.expect("POST /v1/publish", `{"topic": "sooner", "payload": "abc", "delay": "1h", "timer": "t"}`, 200, "")
+	timers := get[inspect.TimerList](a, "/v1/timers?limit=1")
+	if len(timers.Timers) != 1 || timers.Total != 2 || timers.Timers[0].Name != "t" || timers.Timers[0].Size != 3 {
+		t.Fatalf("got %+v", timers)
+	}
+	b.expect(fmt.Sprint("DELETE /v1/timers/", timers.Timers[0].ID), "", 204, "")
+	b.expect(fmt.Sprint("DELETE /v1/timers/", timers.Timers[0].ID), "", 404, "")
+	if listed := command(t, "timers", "--admin-addr", b.Admin, "--admin-token", b.token); !strings.Contains(listed, "later") || strings.Contains(listed, "sooner") {
+		t.Errorf("foxmq timers:\n%s", listed)
+	}
+
+	b.enter(mqtt.Connect{ClientID: "owner", KeepAlive: 600}, "$foxmq/claim/task/1", "$foxmq/claim/task/2", "$foxmq/claim/zone")
+	a.enter(mqtt.Connect{ClientID: "heir", KeepAlive: 600}, "$foxmq/claim/task/1")
+	a.as(viewer).expect("GET /v1/messages?filter=$foxmq/claim/zone", "", 400, "")
+	page := get[inspect.ClaimList](a, "/v1/claims?prefix=task/&limit=1")
+	if c := page.Claims[0]; page.Total != 3 || c.Name != "task/1" || c.Holder != "owner" || c.Node != 3 || c.Waiting != 1 || c.Lease != 1200 {
+		t.Errorf("got %+v", page)
+	}
+	if page = get[inspect.ClaimList](a, "/v1/claims?prefix=task/&cursor="+page.Cursor); len(page.Claims) != 1 || page.Claims[0].Name != "task/2" {
+		t.Errorf("the next page: %+v", page)
+	}
+	if listed := command(t, "claims", "z", "--admin-addr", a.Admin, "--admin-token", a.token); strings.Count(listed, "owner") != 1 {
+		t.Errorf("foxmq claims:\n%s", listed)
+	}
+}
