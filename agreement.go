@@ -68,7 +68,7 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 		return Retained{}, &ReasonError{Code: byte(mqtt.TopicNameInvalid)}
 	}
 	var found []mqtt.Publish
-	err := c.untilClosed(ctx, func(ctx context.Context) (err error) {
+	err := c.withAgreement(ctx, func(ctx context.Context) (err error) {
 		found, err = c.reader.Read(ctx, name, 2)
 		return err
 	})
@@ -83,15 +83,18 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 	return r, nil
 }
 
-// untilClosed calls f with a context that also ends with the client, and converts its error.
-func (c *Client) untilClosed(ctx context.Context, f func(context.Context) error) error {
+// withAgreement waits for the level of a new cluster, and calls f. It ends the context with the client, and converts the error.
+func (c *Client) withAgreement(ctx context.Context, f func(context.Context) error) error {
 	if c.ctx.Err() != nil {
 		return ErrClosed
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	err := f(ctx)
+	err := c.awaitAgreement(ctx)
+	if err == nil {
+		err = f(ctx)
+	}
 	if err != nil && c.ctx.Err() != nil {
 		return ErrClosed
 	}
@@ -143,7 +146,7 @@ func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	link := c.link(c.id + "/" + rand.Text())
 	link.Options.KeepAlive = client.ClaimKeepAlive
 	claim := &Claim{name: name}
-	err := c.untilClosed(ctx, func(ctx context.Context) (err error) {
+	err := c.withAgreement(ctx, func(ctx context.Context) (err error) {
 		claim.held, err = client.Acquire(ctx, link, name, nil, nil)
 		return err
 	})

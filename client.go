@@ -26,6 +26,8 @@ type Client struct {
 	log  *slog.Logger
 	id   string // the client id for publishing
 
+	awaitAgreement func(context.Context) error // see Server.awaitAgreement
+
 	ctx       context.Context // ends with the client
 	cancel    context.CancelFunc
 	publisher func() *client.Publisher // creates the publisher on the first call
@@ -58,6 +60,7 @@ func newClient(name string, dial func(ctx context.Context) (net.Conn, error), lo
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.publisher = sync.OnceValue(func() *client.Publisher { return client.NewPublisher(c.link(c.id)) })
+	c.awaitAgreement = func(context.Context) error { return nil }
 	c.reader.Link = func() client.Link { return c.link(c.id + "/" + rand.Text()) }
 	return c, nil
 }
@@ -90,7 +93,7 @@ type Pending struct {
 func (c *Client) Send(ctx context.Context, m Message) (*Pending, error) {
 	p, err := m.packet()
 	if in := m.instructions(); err == nil && !in.IsZero() {
-		err = in.AddTo(&p)
+		err = c.withAgreement(ctx, func(context.Context) error { return in.AddTo(&p) })
 	}
 	if err != nil {
 		return nil, err

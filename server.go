@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/web"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/listener/inproc"
@@ -150,7 +151,21 @@ const readyPoll = 5 * time.Millisecond
 
 // Ready waits until the node is ready, so that clients' messages get ordered. It fails if Run has returned, or if ctx ends first; that
 // error says what the node waits for.
-func (s *Server) Ready(ctx context.Context) error {
+func (s *Server) Ready(ctx context.Context) error { return s.await(ctx, (*instance).Ready) }
+
+// awaitAgreement waits until the machine level has conditions, claims, senders and timers, or until it is clear that it does not. A new
+// cluster admits clients a moment before it raises its level.
+func (s *Server) awaitAgreement(ctx context.Context) error {
+	return s.await(ctx, func(i *instance) (bool, string) {
+		if i.node.Node().Level() >= level.Shares {
+			return true, ""
+		}
+		return i.Ready()
+	})
+}
+
+// await waits until a test of the running instance succeeds. The test also returns why it fails.
+func (s *Server) await(ctx context.Context, test func(*instance) (bool, string)) error {
 	for {
 		i, _, err := s.instance()
 		if err != nil {
@@ -158,7 +173,7 @@ func (s *Server) Ready(ctx context.Context) error {
 		}
 		reason := "starting"
 		if i != nil {
-			ready, why := i.Ready()
+			ready, why := test(i)
 			if ready {
 				return nil
 			}
@@ -210,7 +225,11 @@ func (s *Server) dial(ctx context.Context, program string) (net.Conn, error) {
 // Client returns a client for the program itself, which is trusted and needs no socket. The name appears in the log and in the client id.
 // Client can be called before Run and Ready.
 func (s *Server) Client(name string) (*Client, error) {
-	return newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }, s.options.Logger)
+	c, err := newClient(name, func(ctx context.Context) (net.Conn, error) { return s.dial(ctx, name) }, s.options.Logger)
+	if err == nil {
+		c.awaitAgreement = s.awaitAgreement
+	}
+	return c, err
 }
 
 // Serve accepts MQTT clients from the program's own listener, until the listener fails or the node stops and closes it. It returns nil

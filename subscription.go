@@ -115,6 +115,9 @@ func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, o
 		change(&o)
 	}
 	link, feed, err := c.feed(&o)
+	if err == nil && (o.sender || topic.IsNotice(filter)) {
+		err = c.withAgreement(ctx, func(context.Context) error { return nil })
+	}
 	if err != nil {
 		return nil, err
 	}

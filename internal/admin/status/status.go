@@ -151,6 +151,7 @@ func (s *Status) SetLimits(own Limits) {
 		replicated("size of waiting deliveries", used.QueuedBytes, most.QueuedBytes, true),
 		replicated("queues", used.WorkQueues, most.WorkQueues, false),
 		replicated("message IDs", used.OnceIDs, most.OnceIDs, false),
+		replicated("claims", used.ClaimsHeld+used.ClaimsWaiting+used.ClaimsVacant, most.Claims, false),
 		replicated("timers", used.Timers, most.Timers, false),
 		replicated("size of timers", used.TimerBytes, most.TimerBytes, true),
 		replicated("bans", used.Bans, most.Bans, false),
