@@ -82,7 +82,6 @@ func TestAHolderIsClosedWithoutAQuorumAndItsTokenIsFenced(t *testing.T) {
 	if last, ok := holder.MustNext().(*mqtt.Disconnect); !ok || last.Code != mqtt.ServerBusy {
 		t.Fatalf("the holder gets %+v", last)
 	}
-	cluster.Stop(0) // its End is lost, so the name waits for the restart
 	cluster.Restart(2)
 	cluster.Restart(3)
 	cluster.Restart(0)
