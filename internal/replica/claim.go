@@ -281,6 +281,7 @@ func (m *Machine) giveToken(t *ticket) {
 // settleClaims passes on the names that the transaction has freed, and reports each new holder. It runs last, so that no name goes to a
 // connection that the same transaction ends, and no name appears vacant while it passes to the next holder.
 func (m *Machine) settleClaims(res *Result) {
+	res.Claims = slices.Grow(res.Claims, len(m.claims.unsettled))
 	for _, l := range m.claims.unsettled {
 		if l.first == nil {
 			m.claims.lines.Delete(l.topic)

@@ -1,6 +1,9 @@
 package replica
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A name stays vacant until its last holder must have noticed the end of its connection (docs/decisions/0014-claims.md).
 
@@ -53,6 +56,7 @@ func (m *Machine) lapseClaims(s *session) {
 		return
 	}
 	c.connected = false
+	m.claims.unsettled = slices.Grow(m.claims.unsettled, len(c.tickets))
 	m.changes.touch(c)
 	for _, t := range c.sorted() {
 		if t.token == 0 {

@@ -30,6 +30,7 @@ func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 func (m *Machine) endConnections(n *node, res *Result) {
 	ended := make([]*session, 0, len(n.connections))
 	groups := map[*group]struct{}{}
+	res.Effects = slices.Grow(res.Effects, len(n.connections))
 	for _, number := range slices.Sorted(maps.Keys(n.connections)) {
 		s := n.connections[number]
 		m.detachConnection(s, Ended, res)
