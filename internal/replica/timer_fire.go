@@ -16,10 +16,10 @@ const (
 // Publishing timers spends a budget that grows with the running clock, so that other clients get their turn. The costs are in ns, and are a
 // few times what the work takes.
 const (
-	timerCost     = int64(40 * time.Microsecond)
+	timerCost     = int64(60 * time.Microsecond)
 	recipientCost = int64(2 * time.Microsecond) // for each effect and each queued delivery
 	byteCost      = 4
-	timerBurst    = int64(20 * time.Millisecond) // the most that the budget can save up
+	timerBurst    = int64(30 * time.Millisecond) // the most that the budget can save up
 )
 
 // holdTimers starts the grace after a stall.

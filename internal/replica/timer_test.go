@@ -182,7 +182,7 @@ func TestManyDueTimersLeaveRoomForOthers(t *testing.T) {
 	if !slices.Contains(x.fired, "other") || len(x.fired) > many/2 {
 		t.Errorf("another user's timer is not among the first %d", len(x.fired))
 	}
-	x.idle(250 * time.Millisecond)
+	x.idle(350 * time.Millisecond)
 	x.fired = slices.DeleteFunc(x.fired, func(topic string) bool { return topic == "other" })
 	x.hasFired(want...)
 }
