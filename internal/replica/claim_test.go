@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -328,5 +329,27 @@ func TestManyNamesPassOnInBoundedSteps(t *testing.T) {
 	}
 	if c := w.Counts(); c.ClaimsHeld != connections*each || c.ClaimsWaiting+c.ClaimsVacant != 0 {
 		t.Errorf("the counts are %+v", c)
+	}
+}
+
+// Member 3 is replaced. Its successor uses the same numbers, but knows nothing of the holder.
+func TestAReplacedMemberCannotReleaseAName(t *testing.T) {
+	c, next, newcomer := newChanging(t, level.Shares)
+	for _, member := range []int{3, 0, 1, 2} {
+		c.apply(member, &replica.Connect{Connection: 1, ClientID: fmt.Sprint(member)}, replica.Applied)
+		c.apply(member, claimOf(1, replica.Lease{}, "x"), replica.Applied)
+		c.apply(member, &replica.Approve{List: next, Until: 2e9}, replica.Applied)
+	}
+	ready, err := membership.SignReady(next, newcomer, 1e9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.apply(0, &replica.Confirm{List: next.Digest(), Promise: *ready}, replica.Applied)
+	c.list = next
+	c.machine.SetMembers(next)
+	delete(c.headers, 3)
+	c.apply(3, &replica.End{Connection: 1, Closure: &replica.Closure{ByClient: true}}, replica.Stale)
+	if v, _ := c.machine.ViewClaim("x"); v.VacantUntil < 1e9+int64(replica.ClaimProofPeriod) || fmt.Sprint(c.machine.ViewLine("x", 9)) != "[{0  0} {2  2}]" {
+		t.Errorf("the name is %+v, and %v wait", v, c.machine.ViewLine("x", 9))
 	}
 }
