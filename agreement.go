@@ -140,8 +140,8 @@ type Claim struct {
 // Claim waits in line for a name until the program holds it. The context limits only the wait. The caller must call Claim.Release, also
 // after the claim was lost.
 //
-// The claim is lost if the node stops, restarts or loses contact with the cluster. Then the name stays vacant for a lease of 10 seconds, so
-// that the program can stop its work.
+// The claim is lost if the node stops, restarts or loses contact with the cluster. Then the name stays vacant for a while. The program has
+// at least 5 seconds after the end of the claim's context to stop its work.
 func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	link := c.link(c.id + "/" + rand.Text())
 	link.Options.KeepAlive = client.ClaimKeepAlive

@@ -22,7 +22,7 @@ The command finds the name in FOXMQ_CLAIM_NAME and the token in FOXMQ_CLAIM_TOKE
 and foxmq exits with the command's code. The command cannot read from a terminal.
 
 If the claim is lost, the command and the processes that it has started get SIGTERM, and after half the keep alive SIGKILL. The exit
-code is then 6. The name stays vacant for up to twice the keep alive, so they have ended before the next holder begins.
+code is then 6. The name stays vacant for longer than that, so they have ended before the next holder begins.
 
     foxmq claim leader -- ./coordinate.sh
     foxmq claim backup -W 10s -- restic backup /srv`
@@ -81,11 +81,15 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, child *exec.Cmd, claim 
 	go func() { ended <- child.Wait() }()
 	select {
 	case err := <-ended:
-		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
-			cmd.SilenceErrors = true
-			return &exitError{err, exit.ExitCode()}
+		exit, ok := errors.AsType[*exec.ExitError](err)
+		if !ok {
+			return err
 		}
-		return err
+		if status := exit.Sys().(syscall.WaitStatus); status.Signaled() {
+			return &exitError{err, 128 + int(status.Signal())} // as a shell does
+		}
+		cmd.SilenceErrors = true
+		return &exitError{err, exit.ExitCode()}
 	case <-ctx.Done():
 	case <-claim.Context.Done():
 	}

@@ -42,6 +42,12 @@ func (f *instructionFlags) apply(cmd *cobra.Command, p *mqtt.Publish) (instructe
 		}
 	}
 	in := client.Instructions{If: f.conditions, Once: f.Once, Delay: f.Delay, Timer: f.Timer, Cancel: f.Cancel}
+	if cmd.Flags().Changed("delay") {
+		in.Delay = max(in.Delay, time.Nanosecond) // 0 would mean that there is no timer
+	}
+	if f.First && (in.Delay > 0 || f.At != "" || f.Cancel != "") {
+		return false, usagef("--first cannot be used with a timer: nothing is retained until that fires, so all would win")
+	}
 	if f.First {
 		in.If, p.Retain = append(in.If, "absent"), true
 	}

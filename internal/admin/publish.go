@@ -170,6 +170,9 @@ func (m *Publish) instruct(p *mqtt.Publish) (err error) {
 	if in.Delay, err = time.ParseDuration(cmp.Or(m.Delay, "0")); err != nil {
 		return errors.New("delay: want a duration such as 90s or 1h30m")
 	}
+	if m.Delay != "" && in.Delay == 0 {
+		in.Delay = time.Nanosecond // 0 would mean that there is no timer
+	}
 	return in.AddTo(p)
 }
 
