@@ -127,3 +127,26 @@ func TestAHolderGivesUpWithinItsLeaseAndKeepsTheSocket(t *testing.T) {
 		}
 	})
 }
+
+// The cluster forgets an ID after two minutes, so a later repetition could take effect again.
+func TestAnIDIsNotResentAfterItsWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var received atomic.Int32
+		link := scripted(nil, func(p mqtt.Packet, reply func(mqtt.Packet)) {
+			if _, ok := p.(*mqtt.Publish); ok {
+				received.Add(1)
+				time.Sleep(2 * time.Minute)
+				reply(&mqtt.Disconnect{Code: mqtt.ServerShuttingDown})
+			}
+		})
+		link.Options.KeepAlive = 0
+		p := mqtt.Publish{Topic: "a", QoS: 1, Forward: mqtt.UserProperties(nil).Add("foxmq-once", "id")}
+		s, err := publisher(t, link).Send(t.Context(), p)
+		if err == nil {
+			_, err = s.Wait(t.Context())
+		}
+		if !errors.Is(err, client.ErrUncertain) || received.Load() != 1 {
+			t.Errorf("sent %d times: %v", received.Load(), err)
+		}
+	})
+}

@@ -38,7 +38,8 @@ func TestAgreement(t *testing.T) {
 	}
 	b.expect(fmt.Sprint("DELETE /v1/timers/", timers.Timers[0].ID), "", 204, "")
 	b.expect(fmt.Sprint("DELETE /v1/timers/", timers.Timers[0].ID), "", 404, "")
-	if listed := command(t, "timers", "--admin-addr", b.Admin, "--admin-token", b.token); !strings.Contains(listed, "later") || strings.Contains(listed, "sooner") {
+	listed := command(t, "timers", "--admin-addr", b.Admin, "--admin-token", b.token)
+	if !strings.Contains(listed, "later") || strings.Contains(listed, "sooner") {
 		t.Errorf("foxmq timers:\n%s", listed)
 	}
 
