@@ -146,7 +146,7 @@ func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broke
 			granted.Rules[i] = users.Rule(r)
 		}
 	} else if g.Open { // an open grant without rules allows everything
-		granted.Rules = []users.Rule{users.AddressAll}
+		granted.Rules = users.SuperuserRules()
 	}
 	return granted, nil
 }
@@ -169,6 +169,9 @@ func (all hookList) publish(ctx context.Context, from *broker.ClientInfo, r *rep
 				return toBrokerError(err)
 			}
 		}
+	}
+	if in := m.instructions(); !in.IsZero() {
+		return errors.New("a publish hook cannot set If, Once, Delay, At, Timer or Cancel")
 	}
 	r.Payload, r.Topic, r.Retain = m.Payload, m.Topic, m.Retain
 	if m.sameProperties(&before) && m.Expiry == before.Expiry {

@@ -26,6 +26,8 @@ const (
 	exitUnchecked = 3 // a verification could not be carried out
 
 	exitRemoved = 4  // the node was removed from the cluster, so a supervisor need not restart it
+	exitUnmet   = 5  // a condition does not hold, or nothing is retained
+	exitLost    = 6  // a claim was lost
 	exitTimeout = 27 // timed out; Mosquitto's clients use the same code
 )
 
@@ -70,9 +72,9 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	started = new(bool)
 	root = newGroup("foxmq", "An MQTT broker that runs as a cluster without a leader",
 		newRun(), newCheck(), newDev(), newAddressBook(), newVersion(),
-		newPub(), newSub(), newRequest(), newReply(), newReceipt(), newBench(),
+		newPub(), newSub(), newGet(), newClaim(), newRequest(), newReply(), newReceipt(), newBench(),
 		newUser(), newToken(), newBan(), newDisconnect(), newQuota(),
-		newQueue(), newRetained(), newHistory(), newBridge(),
+		newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge(),
 		newHealth(), newStatus(), newTrace(),
 		newMembers(), newLevel(), newDrain(), newFound(), newBackup(), newRestore(), newLog(),
 	)

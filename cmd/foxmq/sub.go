@@ -26,6 +26,8 @@ the cluster's order, which are the same on every node. --from starts with past m
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 
+const senderHelp = "print the user and the client id of each message's publisher"
+
 // subscription holds the flags of foxmq sub.
 type subscription struct {
 	connection  cli.Connection
@@ -63,6 +65,7 @@ func newSub() *cobra.Command {
 	config.Bind(flags, &s.subscriptionSettings)
 	s.printer.Bind(flags)
 	flags.BoolVar(&s.printer.Order, "order", false, "print each message's position and time in the cluster's order")
+	flags.BoolVar(&s.printer.Sender, "sender", false, senderHelp)
 	flags.StringVar(&s.from, "from", "", "start at this `position` in the history: an index, a time, an age such as 15m, or 0 for the oldest message")
 	flags.BoolVar(&s.rate, "rate", false, "print the receiving rate instead of the messages")
 	return withConnection(cmd, &s.connection, s.run)
@@ -76,6 +79,9 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 	feed, err := s.feed(args)
 	if err != nil {
 		return err
+	}
+	if link.Options.Agreement = s.printer.Sender; s.printer.Sender {
+		feed.Properties = feed.Properties.Add(client.SenderProperty, "1")
 	}
 	if cmd.Flags().Changed("from") {
 		if feed.From, err = parseFrom(s.from, time.Now()); err != nil {

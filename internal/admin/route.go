@@ -144,6 +144,8 @@ type Error struct {
 	Message   string `json:"message" jsonschema:"the cause and the remedy"`
 	Released  string `json:"error,omitzero" jsonschema:"the same as message; only on the routes that FoxMQ's first release already had"`
 	TokenFile string `json:"token_file,omitzero" jsonschema:"the path of the file that contains the node's generated token; only with status 401 on a loopback address"`
+	Failed    string `json:"failed,omitzero" jsonschema:"with CONDITION_FAILED: the first condition that does not hold"`
+	Version   string `json:"version,omitzero" jsonschema:"with CONDITION_FAILED: the version that is retained on its topic"`
 }
 
 func (e *Error) Error() string { return e.Message }

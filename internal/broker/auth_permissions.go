@@ -33,6 +33,9 @@ func (c *client) decide(q users.Question) users.Verdict {
 
 // mayPublish reports whether the client may publish a message. The argument empty is true if the message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
+	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
+		return false
+	}
 	plain := isReserved(name) && !c.broker.hasQueues()
 	return c.decide(users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
@@ -104,11 +107,12 @@ func (c *client) refuseRevoked() bool {
 }
 
 // leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their messages go to
-// other members instead of being lost.
+// other members instead of being lost. It disconnects the client if a claim is no longer permitted.
 func (c *client) leaveGroups() {
 	var denied []string
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		denied = slices.DeleteFunc(m.Shares(c.id), c.mayShare)
+		c.recheckClaims()
 	})
 	c.unsubscribe(denied)
 }
@@ -154,6 +158,12 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 // mayReceiveOriginal checks messages that a bridge failed to pass on, and published under replica.RefusedPrefix instead. A client gets such
 // a message only if it may read the original topic. No client gets one that is being sent back to its bridge (replica.ResendPrefix).
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
+	if !strings.HasPrefix(name, topic.ProgramPrefix) {
+		return true
+	}
+	if topic.IsNotice(name) { // a real notice does not come through here
+		return !c.broker.hasShares()
+	}
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {
 		return !strings.HasPrefix(name, replica.ResendPrefix)
 	}

@@ -61,6 +61,7 @@ type client struct {
 	expiry           uint32     // the granted session expiry interval, in seconds
 	mayExtendSession bool       // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
 	endMatters       bool       // the client has a will, or a session that may outlive the connection
+	askedKeepAlive   uint16     // seconds, as in CONNECT
 	endWaiter        *endWaiter // set if endMatters
 	limits           session.Limits
 
@@ -72,6 +73,9 @@ type client struct {
 	gapless         atomic.Bool // the client reads the history and must miss nothing: a full queue disconnects it, even at QoS 0
 	isWorker        atomic.Bool // the client has received jobs from a work queue
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
+
+	unorderedSnapshots atomic.Int32             // size of the local snapshots that wait to be ordered
+	claiming           atomic.Pointer[claiming] // nil until the client subscribes to a claim
 
 	received, sent traffic
 	dropped        atomic.Uint64 // messages that were dropped because the client's queue was full

@@ -16,6 +16,9 @@ type dispatcher struct {
 	trie   topic.Trie[*client, subscription]
 	byID   map[string]*client // the connected clients
 
+	watches topic.Trie[*client, subscription] // subscriptions to holders and presence
+	updates map[*client][]update              // what the current transaction has for them
+
 	leaving  map[string]chan struct{} // by client id: closed when that client's connection to another node ends
 	progress progressClients
 	clock    streamClock
@@ -48,19 +51,21 @@ type routes struct {
 	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; not yet in the map above
+	snapshots     int32                   // chunks of snapshots that wait for their markers; meanwhile no message may be left out
 	readsHistory  bool                    // a historyReader is running
+	woken         bool                    // the client is in dispatcher.woken
+	wantsSenders  bool                    // a SUBSCRIBE of this connection had foxmq-sender
 	hit           hit
-	woken         bool // the client is in dispatcher.woken
 }
 
 // hit collects a client's subscriptions that match the current message.
 type hit struct {
-	serial   uint64
-	qos      byte
-	retain   bool // some subscription has Retain As Published
-	order    bool // some subscription wants the message's stream position
-	gotEarly bool // some subscription got the message early, before it was ordered
-	ids      []uint32
+	serial    uint64
+	qos       byte
+	retain    bool // some subscription has Retain As Published
+	additions      // those of all the subscriptions
+	gotEarly  bool // some subscription got the message early, before it was ordered
+	ids       []uint32
 }
 
 // The clients' writer goroutines are woken whenever dispatcher.work reaches wakeEvery, so that they keep up with a long batch of results.
@@ -76,6 +81,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		if r.Drops != nil {
 			d.broker.recordDrops(r)
 		}
+		if r.Claims != nil {
+			d.forgetLeft(r)
+		}
 		if s, ok := r.Token.Owner.(submitter); ok && r.Own {
 			s.applied(d, r)
 		} else {
@@ -83,6 +91,12 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		}
 		if n := len(withoutJobs(r.Effects)); n < len(r.Effects) {
 			d.sendJobs(r.Effects[n:])
+		}
+		if r.Claims != nil {
+			d.tellClaimants(r)
+		}
+		if d.watches.Len() > 0 {
+			d.tellWatchers(r)
 		}
 		if d.work >= wakeEvery {
 			d.wakeAll()
@@ -145,8 +159,10 @@ func (d *dispatcher) effect(r *replica.Result, e *replica.Effect) {
 }
 
 // clientOf returns the client of the effect's connection, if that is on this node.
-func (d *dispatcher) clientOf(e *replica.Effect) *client {
-	if c := d.byID[e.ClientID]; c != nil && c.routes.name == e.Conn {
+func (d *dispatcher) clientOf(e *replica.Effect) *client { return d.clientNamed(e.ClientID, e.Conn) }
+
+func (d *dispatcher) clientNamed(id string, conn replica.Conn) *client {
+	if c := d.byID[id]; c != nil && c.routes.name == conn {
 		return c
 	}
 	return nil
@@ -199,7 +215,7 @@ func (d *dispatcher) refused(c *client, r *replica.Result) {
 	case c.version != mqtt.V5:
 		c.close(0)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded, nil)
+		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded, explanation{})
 		d.wakeLater(c)
 	case r.Outcome == replica.Refused: // at QoS 0, only DISCONNECT can report the refusal
 		c.close(mqtt.QuotaExceeded)
@@ -231,18 +247,18 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 	if m.HasExpiry {
 		e.Expires = now + int64(m.Expiry)*second
 	}
-	var positioned []byte // the message's properties with its position added
+	var extended [4][]byte // the message's properties for each combination of additions
 	for _, c := range d.hits {
 		h := &c.routes.hit
-		if h.gotEarly {
+		if h.gotEarly && c.routes.snapshots == 0 { // a snapshot needs the message in its place
 			continue
 		}
 		var properties []byte
-		if h.order {
-			if positioned == nil {
-				positioned = at.properties(m)
+		if i := h.index(); i > 0 {
+			if extended[i] == nil {
+				extended[i] = h.properties(m, at)
 			}
-			properties = positioned
+			properties = extended[i]
 		}
 		e.Message.extras, e.QoS, e.Retain = extras(h.ids, properties), min(h.qos, m.QoS), m.Retain && h.retain
 		if e.Size = e.Message.size(); c.outbox.accepts(&e, at.index) {
@@ -271,7 +287,7 @@ func (d *dispatcher) match(c *client, s subscription) {
 	}
 	h.qos = max(h.qos, s.qos)
 	h.retain = h.retain || s.retainAsPublished
-	h.order = h.order || s.order
+	h.order, h.sender = h.order || s.order, h.sender || s.sender
 	h.gotEarly = h.gotEarly || d.gotEarly(c, s)
 	if s.id != 0 {
 		h.ids = append(h.ids, s.id)

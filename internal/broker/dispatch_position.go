@@ -47,6 +47,9 @@ func positionOfDelivery(d *replica.Delivery) position {
 // positionOfPublish returns the position of the message that an applied Publish command has published. The same result may also hold wills
 // whose delay had run out; they are skipped.
 func positionOfPublish(r *replica.Result) position {
+	if r.Answer != nil {
+		return positionOfAnswer(r.Answer)
+	}
 	if i := ownEffect(r); i < len(r.Effects) {
 		return positionOf(r, &r.Effects[i])
 	}

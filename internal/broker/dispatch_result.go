@@ -48,7 +48,7 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
 		d.refused(c, r)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledge(r.Token, successCode(r), c.ackPosition(r))
+		c.outbox.acknowledge(r.Token, successCode(r), explanation{properties: c.ackPosition(r)})
 		d.wakeLater(c)
 	}
 }
@@ -61,8 +61,14 @@ func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects[own:])
 	d.earlySerial, d.tracked = 0, nil
 	f.traceResult(r)
+	if f.instructed == nil {
+		reportOrdered(f, r)
+		f.client.publisher.done(d, r)
+		return
+	}
+	f.instructed.decide(r)
 	reportOrdered(f, r)
-	f.client.publisher.done(d, r)
+	d.answerInstructed(f.client, f.instructed, r)
 }
 
 // releaser receives the results of a client's Release commands (PUBREL).
@@ -79,14 +85,16 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 // UNSUBACK after the last chunk. The effects that follow the Subscribed effect are the retained messages for the chunk's subscriptions.
 func (q *request) applied(d *dispatcher, r *replica.Result) {
 	decided := max(indexOf(r.Effects, replica.Subscribed), indexOf(r.Effects, replica.Unsubscribed))
+	chunk, paused := q.undecided, indexOf(r.Effects, replica.Paused) >= 0
 	if decided < 0 {
 		d.effects(r, r.Effects)
 	} else {
 		d.effects(r, r.Effects[:decided])
 		codes := r.Effects[decided].Codes
+		q.beginSnapshots()
 		q.decided(codes)
+		q.noteSenders()
 		d.replay, d.lazy = true, q.lazyReplay(codes, r.Index)
-		paused := indexOf(r.Effects, replica.Paused) >= 0
 		if paused {
 			d.lazy = nil
 		}
@@ -107,6 +115,9 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 	if d.skipped {
 		q.client.outbox.push(new(d.lazy.mark()))
 		d.wakeLater(q.client)
+	}
+	if decided >= 0 {
+		d.awaitReplay(q, chunk[:len(chunk)-len(q.undecided)], paused)
 	}
 	d.replay, d.lazy, d.skipped = false, nil, false
 }
@@ -139,7 +150,7 @@ func indexOf(effects []replica.Effect, kind replica.Kind) int {
 // ownEffect returns the index of the first effect that the publish itself has caused. Earlier effects come from timers, such as
 // those of wills.
 func ownEffect(r *replica.Result) int {
-	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied; i-- {
+	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied && r.Timer == 0; i-- {
 		if kind := r.Effects[i].Kind; kind == replica.Deliver || kind == replica.Direct || kind == replica.Undeliverable {
 			return i
 		}
@@ -149,7 +160,7 @@ func ownEffect(r *replica.Result) int {
 
 // successCode returns the reason code for a publish that was applied or repeated.
 func successCode(r *replica.Result) mqtt.ReasonCode {
-	if own := withoutJobs(r.Effects); len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied {
+	if own := withoutJobs(r.Effects); len(own) > 0 && own[len(own)-1].Kind == replica.Undeliverable && r.Outcome == replica.Applied && r.Timer == 0 {
 		return mqtt.NoMatchingSubscribers
 	}
 	return mqtt.Success

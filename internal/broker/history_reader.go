@@ -246,11 +246,13 @@ func (h *historyReader) scan() {
 			p := replica.Past{
 				Position: replica.Position{Index: index, Number: item.Number, Gaps: e.Gaps}, Time: e.Time - e.Gaps, ClientID: item.ClientID, Message: &envelope,
 			}
-			switch _, matches := h.reading.Match(h.client.id, &p); {
+			switch d, matches := h.reading.Match(h.client.id, &p); {
 			case !matches, h.store.LeavesOut(item.Topic), item.HasExpiry && p.Time+int64(item.Expiry)*second <= h.now,
 				!h.client.mayReceive(item.Topic, item.Properties):
 			case !item.Erased:
-				p.Message = history.Message(item)
+				if p.Message = history.Message(item); d.Sender {
+					p.Message.Sender = &replica.Sender{User: item.User, ClientID: item.ClientID}
+				}
 				h.batch, h.bytes = append(h.batch, p), h.bytes+pastSize(&p)
 			case !h.store.Erased(history.MessageID{Index: index, Number: item.Number}): // not erased on request: older settings did not store it
 				h.failed = &history.GapError{From: index, Next: index + 1}
@@ -262,7 +264,13 @@ func (h *historyReader) scan() {
 	}
 }
 
-func pastSize(p *replica.Past) int { return messageSize(p.Message) + len(p.ClientID) + entryOverhead }
+func pastSize(p *replica.Past) int {
+	size := messageSize(p.Message) + len(p.ClientID) + entryOverhead
+	if s := p.Message.Sender; s != nil {
+		size += len(s.User) + len(s.ClientID)
+	}
+	return size
+}
 
 // nextMessages removes the first messages from the batch, and returns them with the position that follows them.
 func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Start) {
@@ -283,12 +291,7 @@ func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Star
 
 // disconnect closes the connection with the error as its reason string.
 func (h *historyReader) disconnect(err error) {
-	c, why := h.client, explain(err)
-	last := mqtt.Disconnect{Code: mqtt.ImplementationSpecificError, ReasonString: why.reason, UserProperties: why.properties}
-	if !c.outbox.fits(len(last.Append(nil, mqtt.V5))) { // [MQTT-3.14.2-3]
-		last = mqtt.Disconnect{Code: last.Code}
-	}
-	if c.outbox.disconnect(last) {
+	if c := h.client; c.closeExplained(mqtt.ImplementationSpecificError, explain(err)) {
 		c.recordHistoryGap(err)
 		c.logRefusal("reader of the history disconnected", zap.Error(err))
 	}

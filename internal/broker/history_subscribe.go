@@ -33,6 +33,8 @@ var (
 	errNoRecalls = errors.New("foxmq-from in a lasting session needs machine level 6")
 	errLagging   = errors.New("this node has not reached that place yet; try again, or try another node")
 	errReaders   = errors.New("too many clients read the history of this node")
+
+	errNoticeHistory = errors.New("foxmq-from is not for claims, holders and presence, which have no history")
 )
 
 // parseStart reads the value of fromProperty.
@@ -80,6 +82,8 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 		s, err := &p.Subscriptions[i], failure
 		if s.RetainHandling = 2; isShared(s.Filter) || topic.IsSystem(s.Filter) {
 			err = errNoHistory
+		} else if topic.IsNotice(s.Filter) {
+			err = errNoticeHistory
 		} else if known[i] {
 			err = nil
 		}
@@ -187,7 +191,7 @@ func (q *request) suback() *mqtt.Suback {
 // subscription to live messages.
 func (d *dispatcher) subscribeHistory(q *request, p *mqtt.Subscribe, index int) bool {
 	c, s := q.client, &p.Subscriptions[index]
-	r, b := &c.routes, replica.Behind{Subscription: toReplica(s, q.order), ID: p.SubscriptionID}
+	r, b := &c.routes, replica.Behind{Subscription: q.toReplica(s), ID: p.SubscriptionID}
 	switch _, live := r.subscriptions[s.Filter]; {
 	case r.reading.Find(s.Filter) >= 0:
 	case live || q.from == nil:

@@ -22,6 +22,8 @@ type entryExtras struct {
 	properties []byte   // if not nil, sent instead of the message's properties
 	replay     *replay  // set only in the placeholder for retained messages; see replay
 	trace      *trace.Delivery
+	notice     bool   // the message must not be dropped; see tell
+	claim      *claim // the claim that a notice is about, if any
 }
 
 // extras returns the entryExtras for subscription identifiers and properties, or nil if there are none.
@@ -34,10 +36,7 @@ func extras(ids []uint32, properties []byte) *entryExtras {
 
 // extras returns the entryExtras of a message for this subscription, or nil.
 func (s *subscription) extras(m *replica.Message, at position) *entryExtras {
-	var properties []byte
-	if s.order {
-		properties = at.properties(m)
-	}
+	properties := s.properties(m, at)
 	if s.id == 0 {
 		return extras(nil, properties)
 	}
@@ -59,7 +58,7 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 		e.Message.trace().Mark(trace.Dropped, droppedAtEnd)
 	}
 	o.mu.Unlock()
-	if verdict == session.Dropped && c.gapless.Load() {
+	if verdict == session.Dropped && (c.gapless.Load() || e.Message.isNotice() || c.routes.snapshots > 0) {
 		verdict = session.Overflow
 	}
 	switch verdict {
@@ -99,6 +98,9 @@ func (o *outbox) accepts(e *session.Entry[outgoing], index uint64) bool {
 	if withheld && (why != loss.ReadDenied || e.Numbered) {
 		o.client.recordLostEntry(why, e)
 	}
+	if withheld && why == loss.TooLarge && o.client.routes.snapshots > 0 {
+		o.client.close(mqtt.PacketTooLarge)
+	}
 	return !withheld
 }
 
@@ -113,17 +115,19 @@ func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue strin
 		e.Message.trace().Mark(trace.Dropped, "the client may not read the topic")
 		return loss.ReadDenied, true
 	}
-	if c.maxPacket == 0 {
-		return 0, false
-	}
-	var p mqtt.Publish
-	o.packet(&p, &session.Sending[outgoing]{Entry: *e}, 0)
-	if o.fits(p.Size(c.version)) {
+	if c.maxPacket == 0 || o.fitsEntry(e) {
 		return 0, false
 	}
 	c.broker.counters.oversized.Add(1)
 	e.Message.trace().Mark(trace.Dropped, "it exceeds the client's Maximum Packet Size")
 	return loss.TooLarge, true
+}
+
+// fitsEntry reports whether the client accepts packets of the entry's size.
+func (o *outbox) fitsEntry(e *session.Entry[outgoing]) bool {
+	var p mqtt.Publish
+	o.packet(&p, &session.Sending[outgoing]{Entry: *e}, 0)
+	return o.fits(p.Size(o.client.version))
 }
 
 // fits reports whether the client accepts packets of this size.

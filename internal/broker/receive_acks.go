@@ -11,7 +11,7 @@ import (
 
 // acknowledge answers a publish at QoS 1 or 2. The caller wakes the writer. It may be called from any goroutine: MQTT
 // requires no order among a server's acknowledgements.
-func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, properties mqtt.UserProperties) {
+func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, why explanation) {
 	c := o.client
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -19,10 +19,11 @@ func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, properti
 		return
 	}
 	o.session.Answer(token.PacketID, token.Kind, code >= 0x80)
+	ack := mqtt.Ack{PacketID: token.PacketID, Code: code, ReasonString: why.reason, UserProperties: why.properties}
 	if token.Kind == 1 {
-		o.control = (&mqtt.Puback{PacketID: token.PacketID, Code: code, UserProperties: properties}).Append(o.control, c.version)
+		o.control = (*mqtt.Puback)(&ack).Append(o.control, c.version)
 	} else {
-		o.control = (&mqtt.Pubrec{PacketID: token.PacketID, Code: code, UserProperties: properties}).Append(o.control, c.version)
+		o.control = (*mqtt.Pubrec)(&ack).Append(o.control, c.version)
 	}
 	o.change.Broadcast()
 }
@@ -30,7 +31,11 @@ func (o *outbox) acknowledge(token replica.Token, code mqtt.ReasonCode, properti
 // answer acknowledges a publish that does not go through the stream, unless it is at QoS 0, and wakes the writer.
 func (o *outbox) answer(token replica.Token, code mqtt.ReasonCode) {
 	if token.Kind > 0 {
-		o.acknowledge(token, code, nil)
+		var why explanation
+		if in := instructedBy(token); in != nil {
+			why = o.client.explainAck(&in.verdict)
+		}
+		o.acknowledge(token, code, why)
 		o.wake()
 	}
 }
@@ -99,22 +104,24 @@ func (c *client) onPubcomp(p *mqtt.Pubcomp) error {
 // onPubrec answers with PUBREL, unless the client has refused the message [MQTT-4.3.3-4]. In a persistent session, PUBREL is sent later,
 // when the PUBREC has been reported to the stream and ordered.
 func (c *client) onPubrec(p *mqtt.Pubrec) error {
-	var next session.Receipt
-	err := c.outbox.applyAck(func(s *session.Session[outgoing]) (err error) {
+	if err := c.outbox.awaitControl(); err != nil {
+		return err
+	}
+	err := c.outbox.applyAck(func(s *session.Session[outgoing]) error {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
-		if next, err = s.PubRec(p.PacketID, p.Code.Failed()); err == nil && p.Code.Failed() {
+		next, err := s.PubRec(p.PacketID, p.Code.Failed())
+		if err == nil && p.Code.Failed() {
 			c.recordLoss(loss.ClientRefused, 1)
+		}
+		if next == session.Release { // under the same lock, so that nothing behind a session.Fence overtakes it
+			c.outbox.control = (&mqtt.Pubrel{PacketID: p.PacketID}).Append(c.outbox.control, c.version)
 		}
 		return err
 	})
-	switch {
-	case errors.Is(err, session.ErrUnknownID):
+	if errors.Is(err, session.ErrUnknownID) {
 		return c.reply(&mqtt.Pubrel{PacketID: p.PacketID, Code: mqtt.PacketIdentifierNotFound})
-	case err == nil && next == session.Release:
-		return c.reply(&mqtt.Pubrel{PacketID: p.PacketID})
-	default:
-		return err
 	}
+	return err
 }
 
 // onPubrel answers with PUBCOMP: at once for a local session, and for a persistent one after the cluster has ordered the PUBREL as a

@@ -15,8 +15,8 @@ type subscription struct {
 	qos               byte
 	noLocal           bool
 	retainAsPublished bool
-	order             bool   // messages come with their position in the stream
-	earlyCount        uint64 // how many messages the node had delivered before ordering (for lack of a quorum) when this began
+	additions
+	earlyCount uint64 // how many messages the node had delivered before ordering (for lack of a quorum) when this began
 }
 
 // onSubscribe handles SUBSCRIBE. Local subscriptions, which only this node keeps, begin after the client's earlier publishes have been
@@ -31,6 +31,7 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	}
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Subscriptions)), order: wantsOrder(p)}
 	q.queues = c.broker.hasQueues()
+	q.noteFilters(p)
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
 		code, err := q.check(p, s)
@@ -42,7 +43,12 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		}
 		q.codes[i] = code
 	}
+	q.sender = q.switchedOn(p, replica.SenderProperty)
 	q.wantHistory(p)
+	if err := q.wantSnapshots(p); err != nil {
+		return err
+	}
+	q.wantClaims(p)
 	for i, code := range q.codes {
 		if s := &p.Subscriptions[i]; code < 0x80 && q.classify(i, s.Filter) {
 			q.wantSystem(i, s, p.SubscriptionID)
@@ -54,18 +60,18 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 			return err
 		}
 	}
-	if len(q.local) > 0 {
+	if len(q.local) > 0 && q.snapshots == nil {
 		if err := c.publisher.awaitAll(); err != nil {
 			return err
 		}
 	}
 	return c.perform(q, requestSteps{
 		filter: func(i int) string { return p.Subscriptions[i].Filter },
-		local:  func(indexes []int, m *replica.Machine) { c.broker.subscribe(q, p, indexes, m.Index()) },
+		local:  func(indexes []int, index uint64) { c.broker.subscribe(q, p, indexes, index) },
 		replicated: func(indexes []int) replica.Command {
-			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from}
+			cmd := &replica.Subscribe{Connection: c.number, ID: p.SubscriptionID, From: q.from, Lease: q.lease}
 			for _, i := range indexes {
-				cmd.Subscriptions = append(cmd.Subscriptions, toReplica(&p.Subscriptions[i], q.order))
+				cmd.Subscriptions = append(cmd.Subscriptions, q.toReplica(&p.Subscriptions[i]))
 				if q.joins(p.Subscriptions[i].Filter) && q.from == nil {
 					cmd.Queues = q.readTerms(p)
 				}
@@ -76,10 +82,10 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 }
 
 // toReplica converts a subscription for the state machine.
-func toReplica(s *mqtt.Subscription, order bool) replica.Subscription {
+func (q *request) toReplica(s *mqtt.Subscription) replica.Subscription {
 	return replica.Subscription{
 		Filter: s.Filter, QoS: s.QoS, NoLocal: s.NoLocal, RetainAsPublished: s.RetainAsPublished, RetainHandling: s.RetainHandling,
-		Order: order,
+		Order: q.order, Sender: q.sender,
 	}
 }
 
@@ -121,7 +127,7 @@ func (c *client) maySubscribe(filter string, qos byte) bool {
 }
 
 func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
-	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, order: q.order}
+	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, additions: additions{q.order, q.sender}}
 }
 
 // subscribe makes local subscriptions for the packet's filters at the given indexes. The last argument, index, is the current position in
@@ -137,7 +143,13 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, ind
 		if !ok {
 			d.broker.counters.refusedFilters.Add(1)
 			q.codes[i] = mqtt.QuotaExceeded
-		} else if s.RetainHandling == 0 || s.RetainHandling == 1 && fresh {
+			continue
+		}
+		switch {
+		case s.RetainHandling == 2 || s.RetainHandling == 1 && !fresh:
+		case isWatch(s.Filter):
+			q.replays = append(q.replays, d.replayWatch(c, s.Filter, index))
+		default:
 			replay.add(s.Filter, c.routes.subscriptions[s.Filter])
 			d.replaySystem(c, s.Filter, c.routes.subscriptions[s.Filter])
 		}
@@ -164,7 +176,7 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 		made.earlyCount = d.earlyCount
 	}
 	c.routes.subscriptions[filter] = made
-	return d.trie.Subscribe(filter, c, made), true
+	return d.trieFor(filter).Subscribe(filter, c, made), true
 }
 
 // onUnsubscribe handles UNSUBSCRIBE. After UNSUBACK nothing is queued for the filters any more [MQTT-3.10.4-2].
@@ -184,7 +196,7 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	}
 	return c.perform(q, requestSteps{
 		filter: func(i int) string { return p.Filters[i] },
-		local:  func(indexes []int, _ *replica.Machine) { c.broker.unsubscribe(q, p, indexes) },
+		local:  func(indexes []int, _ uint64) { c.broker.unsubscribe(q, p, indexes) },
 		replicated: func(indexes []int) replica.Command {
 			cmd := &replica.Unsubscribe{Connection: c.number}
 			for _, i := range indexes {
@@ -209,7 +221,7 @@ func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, indexes []int)
 }
 
 func (d *dispatcher) drop(c *client, filter string) {
-	d.trie.Unsubscribe(filter, c)
+	d.trieFor(filter).Unsubscribe(filter, c)
 	delete(c.routes.subscriptions, filter)
 	c.account().Charge(PoolSubscriptionBytes, -replica.SubscriptionCost(filter))
 }
@@ -235,6 +247,7 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 		}
 		d.drop(c, filter)
 	}
+	d.forgetClaims(c)
 	return false
 }
 

@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"cmp"
+	"time"
+
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -17,13 +20,18 @@ type request struct {
 	unapplied     int               // commands for q.ordered that were not applied yet; owned by the apply goroutine
 	isUnsubscribe bool              // the packet is an UNSUBSCRIBE
 	order         bool              // the user property foxmq-order asks for the position of each message
+	sender        bool              // the user property foxmq-sender asks for the publisher of each message
 	shared        []string          // the shared subscriptions and work queues in a SUBSCRIBE
 	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
+	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them; otherwise nil
 	explanation   explanation
 	system        []systemRequest
 	replays       []*replay             // the retained messages to send for the current chunk
 	pending       []pendingSubscription // the subscriptions in q.ordered; owned by the apply goroutine once a chunk is submitted
+
+	lease *replica.Lease // of the claims in a SUBSCRIBE; nil if it has none
+	began time.Time      // a time before the claims were submitted
 
 	queues   bool                // the state machine's level supports work queues
 	caughtUp bool                // a work queue was not found, and the request has already waited once for this node to catch up
@@ -64,14 +72,14 @@ func (q *request) answer() {
 	}
 }
 
-// classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is replicated. Shared subscriptions and
-// those of persistent sessions are replicated (docs/reference/semantics.md, "Sessions").
+// classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is replicated. Shared subscriptions, claims
+// and the subscriptions of persistent sessions are replicated (docs/reference/semantics.md, "Sessions"), but watches never are.
 func (q *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.isUnsubscribe {
 		q.shared = append(q.shared, filter)
 	}
-	if !q.client.persistent && !shared {
+	if !q.client.persistent && !shared && !q.claims(filter) || isWatch(filter) && q.client.broker.hasShares() {
 		q.local = append(q.local, index)
 		return false
 	}
@@ -87,8 +95,16 @@ func isShared(filter string) bool {
 // requestSteps holds the functions that differ between SUBSCRIBE and UNSUBSCRIBE. They take indexes of filters in the packet.
 type requestSteps struct {
 	filter     func(index int) string
-	local      func(indexes []int, m *replica.Machine)   // changes local subscriptions, on the apply goroutine
+	local      func(indexes []int, index uint64)         // changes local subscriptions, on the apply goroutine
 	replicated func(indexes []int) (cmd replica.Command) // builds the command for replicated subscriptions
+}
+
+// size returns how many bytes a chunk of filters counts while it waits.
+func (w *requestSteps) size(indexes []int) (size int) {
+	for _, index := range indexes {
+		size += len(w.filter(index)) + entryOverhead
+	}
+	return size
 }
 
 // perform changes the local subscriptions, each chunk in one call on the apply goroutine, and submits the replicated ones.
@@ -101,9 +117,15 @@ func (c *client) perform(q *request, w requestSteps) error {
 		return nil
 	}
 	c.source.Pause()
+	if q.snapshots != nil {
+		return cmp.Or(c.orderLocal(q, w), c.submitReplicated(q, w))
+	}
 	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
+		if err := c.awaitSnapshots(0); err != nil { // requests take effect in the order of their packets
+			return err
+		}
 		err := c.broker.config.State.Do(func(m *replica.Machine) {
-			w.local(left[0], m)
+			w.local(left[0], m.Index())
 			c.broker.localDone(q, len(left) == 1)
 		})
 		if err != nil {
@@ -117,11 +139,7 @@ func (c *client) submitReplicated(q *request, w requestSteps) error {
 	rest := filterChunks(q.ordered, w.filter)
 	q.undecided, q.unapplied = q.ordered, len(rest)
 	for _, indexes := range rest {
-		size := 0
-		for _, index := range indexes {
-			size += len(w.filter(index)) + entryOverhead
-		}
-		if err := c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, size); err != nil {
+		if err := c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, w.size(indexes)); err != nil {
 			return err
 		}
 	}
@@ -131,6 +149,7 @@ func (c *client) submitReplicated(q *request, w requestSteps) error {
 // localDone completes a chunk of local subscriptions. After the last chunk it answers the request, unless some subscriptions are
 // replicated. It queues the chunk's retained messages now, so that they come before newer messages.
 func (d *dispatcher) localDone(q *request, last bool) {
+	q.noteSenders()
 	if last && len(q.ordered) == 0 {
 		q.answer()
 	}

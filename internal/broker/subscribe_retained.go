@@ -24,6 +24,10 @@ type replay struct {
 
 	persistent bool // the session is persistent, so the state machine sends the messages above QoS 0
 	paused     bool // the state machine sends all the messages, in batches; see pausedMark
+
+	end *replayEnd // if set, the placeholder stands for that instead of a replay
+	// feed, if set, returns the next messages instead of the retained ones, and whether there may be more. It runs on the apply goroutine.
+	feed func(*replica.Machine) (batch []session.Entry[outgoing], more bool)
 }
 
 type replayed struct {
@@ -51,6 +55,10 @@ func (o *outbox) continueReplay(r *replay) error {
 	}
 	c := o.client
 	return c.broker.config.State.Do(func(m *replica.Machine) {
+		if r.end != nil {
+			r.end.reached(&c.broker.dispatcher, c, m)
+			return
+		}
 		if refused := o.prependRetained(c.broker.fetch(c, r, m)); refused != nil {
 			c.recordLostEntry(loss.ClientSlow, refused)
 			c.closeSlow(mqtt.QuotaExceeded)
@@ -76,6 +84,13 @@ func (o *outbox) prependRetained(batch []session.Entry[outgoing]) (refused *sess
 
 // fetch returns the next messages of a replay.
 func (d *dispatcher) fetch(c *client, r *replay, m *replica.Machine) []session.Entry[outgoing] {
+	if r.feed != nil {
+		batch, more := r.feed(m)
+		if more {
+			batch = append(batch, r.mark())
+		}
+		return batch
+	}
 	var batch []session.Entry[outgoing]
 	now, bytes, steps := d.broker.elapsed(), 0, replaySteps
 	for len(r.rest) > 0 && len(batch) < replayBatch && bytes < replayBytes && steps > 0 {
@@ -139,7 +154,7 @@ func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
 	r := &replay{index: index, persistent: true}
 	for i := range chunk {
 		switch a := &chunk[i]; {
-		case codes[i] >= 0x80 || isShared(a.filter) || q.joins(a.filter):
+		case codes[i] >= 0x80 || isShared(a.filter) || q.joins(a.filter) || q.claims(a.filter):
 		case !a.always:
 			return nil
 		default:
@@ -194,7 +209,7 @@ func (q *replayRequest) applied(d *dispatcher, r *replica.Result) {
 		case effect.Kind == replica.Paused:
 			batch = append(batch, pausedMark(q.index))
 		case effect.Kind == replica.Send && continued:
-			if e := d.deliveryEntry(effect.Delivery, d.now); c.shouldQueue(&e, effect.Delivery.Position.Index) {
+			if e := d.deliveryEntry(c, effect.Delivery, d.now); c.shouldQueue(&e, effect.Delivery.Position.Index) {
 				traceQueued(&e)
 				batch = append(batch, e)
 			}

@@ -39,6 +39,9 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 	if !q.queues && isReserved(s.Filter) {
 		c.warnReserved(s.Filter)
 	}
+	if code, decided := q.checkNotice(s); decided {
+		return code, nil
+	}
 	if !q.joins(s.Filter) {
 		return c.checkSubscription(s)
 	}
@@ -168,7 +171,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		if !c.isWorker.Swap(true) {
 			c.outbox.whileConnected(func() { c.outbox.session.Work() })
 		}
-		e := d.deliveryEntry(job, d.now)
+		e := d.deliveryEntry(c, job, d.now)
 		e.Numbered, e.Free, e.Message.applied = true, true, d.now
 		if _, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
 			continue // a dead letter that the client may not read stays assigned to it; if refused, it would be assigned again at once

@@ -36,8 +36,8 @@ type Feed struct {
 	Unsubscribe []string
 	// Fresh starts a persistent session anew, instead of resuming the one that the server has.
 	Fresh bool
-	// Claim, if not nil, elects one of several Subscribers to use the session; the others wait until its connection ends.
-	Claim *Claim
+	// Election, if not nil, elects one of several Subscribers to use the session; the others wait until its connection ends.
+	Election *Election
 }
 
 // Subscriber receives messages and reconnects as needed. With a persistent session it misses no message. With a session that ends with its
@@ -97,18 +97,18 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 	return s
 }
 
-// run keeps the Subscriber connected. With a Claim, it connects only after winning the election.
+// run keeps the Subscriber connected. With an Election, it connects only after winning the election.
 func (s *Subscriber) run(ctx context.Context, o *Options) error {
-	claim := s.feed.Claim
-	if claim == nil {
+	election := s.feed.Election
+	if election == nil {
 		return s.link.run(ctx, o, func(ctx context.Context, c *Client) error {
 			o.Resume = s.persistent
 			return s.begin(ctx, c)
 		})
 	}
-	o.Will, o.beforeDisconnect, claim.onStandby = claim.will(), claim.release, s.markReady
+	o.Will, o.beforeDisconnect, election.onStandby = election.will(), election.release, s.markReady
 	for {
-		if err := claim.await(ctx, &s.link, s.wasGranted()); err != nil {
+		if err := election.await(ctx, &s.link, s.wasGranted()); err != nil {
 			return err
 		}
 		start := time.Now()
@@ -120,7 +120,7 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 		if lost {
 			s.reset()
 		}
-		if !claim.backOff(ctx, lost, time.Since(start)) {
+		if !election.backOff(ctx, lost, time.Since(start)) {
 			return ctx.Err()
 		}
 	}
@@ -137,7 +137,7 @@ func (s *Subscriber) begin(ctx context.Context, c *Client) error {
 	s.mu.Lock()
 	s.adopt(c)
 	if !present {
-		s.gap = s.gap || s.granted && s.feed.From == "" || s.feed.Claim != nil && s.feed.Claim.known
+		s.gap = s.gap || s.granted && s.feed.From == "" || s.feed.Election != nil && s.feed.Election.known
 		clear(s.open)
 	}
 	s.mu.Unlock()
@@ -151,8 +151,8 @@ func (s *Subscriber) begin(ctx context.Context, c *Client) error {
 			return err
 		}
 	}
-	if s.feed.Claim != nil {
-		if err := s.feed.Claim.hold(ctx, c); err != nil {
+	if s.feed.Election != nil {
+		if err := s.feed.Election.hold(ctx, c); err != nil {
 			return err
 		}
 	}
@@ -168,7 +168,7 @@ func (s *Subscriber) wasGranted() bool {
 	return s.granted
 }
 
-// Ready returns a channel that is closed when the first SUBSCRIBE has been granted, or when another client holds the Feed's Claim.
+// Ready returns a channel that is closed when the first SUBSCRIBE has been granted, or when another client holds the Feed's Election.
 func (s *Subscriber) Ready() <-chan struct{} { return s.ready }
 
 // Done returns a channel that is closed when the Subscriber has ended: by Close, or for a reason that Err returns.

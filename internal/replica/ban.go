@@ -107,11 +107,14 @@ type BanEntry struct {
 	Index  uint64 // index of the transaction that set the ban
 }
 
-// bans holds the active bans. The broker of each node enforces them, because the state machine does not know the addresses of clients.
+// bans holds the active bans. The broker of each node enforces them for connections, because the state machine does not know the addresses
+// of clients. The state machine enforces them for timers (ban_match.go).
 type bans struct {
 	changes  *changes
 	byTarget map[BanTarget]*ban
-	ending   container.Heap[*ban] // bans that expire, the earliest first
+	ending   container.Heap[*ban]  // bans that expire, the earliest first
+	networks map[netip.Prefix]bool // the banned addresses
+	aliases  map[string]bool       // the aliases of the banned users
 }
 
 // ban is a ban in the state.
@@ -140,6 +143,7 @@ func (s *bans) put(e *BanEntry) *ban {
 	if b == nil {
 		b = &ban{}
 		s.byTarget[e.BanTarget] = b
+		s.index(e.BanTarget, true)
 	} else if b.ends() {
 		s.ending.Remove(b.heapIndex)
 	}
@@ -156,6 +160,7 @@ func (s *bans) remove(b *ban) {
 		s.ending.Remove(b.heapIndex)
 	}
 	delete(s.byTarget, b.BanTarget)
+	s.index(b.BanTarget, false)
 	s.changes.drop(b)
 }
 

@@ -47,6 +47,8 @@ type Connect struct {
 	Expiry     uint32   // session expiry interval in seconds, as granted
 	Will       *Message // nil without a will; its expiry counts from its publication
 	WillDelay  uint32   // seconds between the end of the connection and the will's publication; 0 without a will
+
+	WillInstructions *Instructions // followed when the will is published; nil if there are none
 }
 
 // End reports that a connection has ended. If a newer connection has already taken over the client ID, the outcome is Stale, because the
@@ -61,6 +63,8 @@ type End struct {
 	HasUnsent   bool   // Unsent is valid; only for a persistent session, or with Failed
 	Unsent      uint64 // the connection has not sent any delivery with this number or a higher one
 	Failed      bool   // the client caused the end, which counts as a failed attempt for its work queue messages (see failOldestJobs)
+
+	Closure *Closure // nil unless the connection has asked for a claim
 }
 
 // Publish is a client's PUBLISH. With Message.Retain it sets the topic's retained message, or clears it if the
@@ -72,6 +76,8 @@ type Publish struct {
 	// local sessions, the node detects duplicates itself.
 	PacketID uint16
 	Message  Message
+
+	Instructions *Instructions // nil for an ordinary message
 }
 
 // Release is a PUBREL in a persistent session. The packet identifier may then be used for another message. The outcome is
@@ -90,6 +96,7 @@ type Subscribe struct {
 	Subscriptions []Subscription // at least one
 	Queues        *QueueTerms    // if set, filters that begin with $queue/ join work queues; must be nil if From is set
 	From          *Start         // if set, new subscriptions read the history from this position and get no retained messages
+	Lease         *Lease         // if set, filters that begin with $foxmq/claim/ are claims; must be nil if From is set
 }
 
 // Subscription is a topic filter with its options. The filter of a shared subscription is $share/group/filter.
@@ -99,10 +106,11 @@ type Subscription struct {
 	NoLocal           bool // not allowed for a shared subscription [MQTT-3.8.3-4]
 	RetainAsPublished bool
 	Order             bool // send each message with its Position; only from level.Queues on
+	Sender            bool // send each message with its Sender; only from level.Shares on
 	RetainHandling    byte // 0: send retained messages; 1: only if the subscription is new; 2: do not
 }
 
-// Unsubscribe removes subscriptions. The Unsubscribed effect has a reason code for each.
+// Unsubscribe removes subscriptions and claims. The Unsubscribed effect has a reason code for each.
 type Unsubscribe struct {
 	Connection uint64
 	Filters    []string // at least one

@@ -120,6 +120,12 @@ func (d *decoder) fields(kind byte) Command {
 		return d.setQuota()
 	case kindResend:
 		return d.resend()
+	case kindInstructions:
+		return d.instructed()
+	case kindCancelTimer:
+		return d.cancelTimer()
+	case kindClaim:
+		return d.claiming()
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:
@@ -173,6 +179,9 @@ func (d *decoder) end() *End {
 	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < level.Queues || !e.HasUnsent) {
 		d.Fail("unknown flags")
 	}
+	if flags&endClosure != 0 {
+		e.Closure = d.closure()
+	}
 	return e
 }
 
@@ -192,7 +201,7 @@ const maxSubscriptionID = 268_435_455
 
 func (d *decoder) subscription() Subscription {
 	filter, shared := d.filter()
-	options := d.flags(optionsEnd)
+	options := d.Byte()
 	s := Subscription{
 		Filter:            filter,
 		QoS:               options & 3,
@@ -200,8 +209,9 @@ func (d *decoder) subscription() Subscription {
 		RetainAsPublished: options&optionRetainAsPublished != 0,
 		RetainHandling:    options / optionRetainHandling & 3,
 		Order:             options&optionOrder != 0,
+		Sender:            options&optionSender != 0,
 	}
-	if s.Order && d.level < level.Queues || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
+	if s.Order && d.level < level.Queues || s.Sender && d.level < level.Shares || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
 		d.Fail("subscription options")
 	}
 	return s
@@ -301,6 +311,9 @@ func (d *decoder) message(m *Message) {
 	m.Topic = d.topic()
 	if m.Direct = flags&flagDirect != 0; m.Direct && (d.level < level.Queues || !topic.IsDirect(m.Topic)) {
 		d.Fail("unknown flags")
+	}
+	if flags&flagSender != 0 {
+		m.Sender = d.sender()
 	}
 	if m.HasExpiry {
 		m.Expiry = d.uint32()

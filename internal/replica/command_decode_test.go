@@ -12,6 +12,9 @@ import (
 
 // commands are one of each shape.
 var commands = []replica.Command{
+	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("p")}, Instructions: &replica.Instructions{
+		If: []replica.Condition{{Kind: replica.IfVersion, Index: 300, Number: 2}, {Kind: replica.IfClaim, Topic: "n", Token: 7}}, Once: "id", Quiet: true,
+	}},
 	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("p")}},
 	&replica.Publish{Connection: 1 << 40, Message: replica.Message{
 		Topic: "a/b/c", QoS: 2, Retain: true, HasExpiry: true, Expiry: 1<<32 - 1,
@@ -97,7 +100,6 @@ func TestDecodeRefuses(t *testing.T) {
 		"group without a filter":  (&replica.Subscribe{Connection: 1, Subscriptions: filter("$share/g")}).Append(nil),
 		"subscription at QoS 3":   {5, 1, 0, 1, 'a', 3},
 		"retain handling 3":       {5, 1, 0, 1, 'a', 0x30},
-		"unknown option":          {5, 1, 0, 1, 'a', 0x80},
 		"no local and shared":     append(append([]byte{5, 1, 0, 10}, "$share/g/a"...), 4),
 		"no filter":               {6, 1},
 		"bad filter to leave":     (&replica.Unsubscribe{Connection: 1, Filters: []string{""}}).Append(nil),

@@ -33,6 +33,9 @@ const (
 	kindRemoveQueue
 	kindSetQuota
 	kindResend
+	kindInstructions // Instructions, followed by a Publish or a Connect
+	kindCancelTimer
+	kindClaim // a Lease, followed by a Subscribe
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.
@@ -41,6 +44,7 @@ const (
 	flagExpiry
 	flagProperties
 	flagDirect
+	flagSender
 	flagsEnd
 )
 
@@ -60,6 +64,7 @@ const (
 	endHasExpiry
 	endHasUnsent
 	endFailed
+	endClosure
 	endEnd
 )
 
@@ -74,8 +79,8 @@ const (
 	optionNoLocal = 1 << (iota + 2)
 	optionRetainAsPublished
 	optionRetainHandling
-	optionOrder = optionRetainHandling << 2
-	optionsEnd  = optionOrder << 1
+	optionOrder  = optionRetainHandling << 2
+	optionSender = optionOrder << 1
 )
 
 // Append appends the header's encoding.
@@ -86,6 +91,7 @@ func (h Header) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (p *Publish) Append(dst []byte) []byte {
+	dst = p.Instructions.appendPrefix(dst)
 	if p.PacketID == 0 {
 		return p.Message.append(appendHead(dst, kindPublish, p.Connection))
 	}
@@ -96,7 +102,7 @@ func (p *Publish) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
-	dst = appendHead(dst, kindConnect, c.Connection)
+	dst = appendHead(c.WillInstructions.appendPrefix(dst), kindConnect, c.Connection)
 	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser)|
 		bit(c.Bound, connectBound)|bit(c.Operator, connectOperator))
 	dst = appendUser(appendString(dst, c.ClientID), c.User)
@@ -112,14 +118,14 @@ func (c *Connect) Append(dst []byte) []byte {
 func (e *End) Append(dst []byte) []byte {
 	dst = appendHead(dst, kindEnd, e.Connection)
 	flags := bit(e.PublishWill, endPublishWill) | bit(e.HasExpiry, endHasExpiry) | bit(e.HasUnsent, endHasUnsent) | bit(e.Failed, endFailed)
-	dst = append(dst, flags)
+	dst = append(dst, flags|bit(e.Closure != nil, endClosure))
 	if e.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(e.Expiry))
 	}
 	if e.HasUnsent {
 		dst = binary.AppendUvarint(dst, e.Unsent)
 	}
-	return dst
+	return e.Closure.append(dst)
 }
 
 // Append implements Command.
@@ -130,7 +136,7 @@ func (r *Release) Append(dst []byte) []byte {
 
 // Append implements Command.
 func (s *Subscribe) Append(dst []byte) []byte {
-	dst = s.Queues.append(dst)
+	dst = s.Queues.append(s.Lease.appendPrefix(dst))
 	dst = s.appendHead(dst)
 	dst = binary.AppendUvarint(dst, uint64(s.ID))
 	for i := range s.Subscriptions {
@@ -143,7 +149,7 @@ func (s *Subscription) append(dst []byte) []byte {
 	dst = appendString(dst, s.Filter)
 	return append(dst, s.QoS|s.RetainHandling*optionRetainHandling|
 		bit(s.NoLocal, optionNoLocal)|bit(s.RetainAsPublished, optionRetainAsPublished)|
-		bit(s.Order, optionOrder))
+		bit(s.Order, optionOrder)|bit(s.Sender, optionSender))
 }
 
 // Append implements Command.
@@ -203,9 +209,12 @@ func (*Tick) Append(dst []byte) []byte { return append(dst, kindTick) }
 // append appends the message's encoding. The payload comes last and has no length, as it extends to the end of the command.
 func (m *Message) append(dst []byte) []byte {
 	flags := m.QoS | bit(m.Retain, flagRetain) | bit(m.HasExpiry, flagExpiry) |
-		bit(len(m.Properties) > 0, flagProperties) | bit(m.Direct, flagDirect)
+		bit(len(m.Properties) > 0, flagProperties) | bit(m.Direct, flagDirect) | bit(m.Sender != nil, flagSender)
 	dst = append(dst, flags)
 	dst = appendString(dst, m.Topic)
+	if m.Sender != nil {
+		dst = m.Sender.append(dst)
+	}
 	if m.HasExpiry {
 		dst = binary.AppendUvarint(dst, uint64(m.Expiry))
 	}

@@ -10,16 +10,20 @@
 //	command*, message   the input: commands and their encoding
 //	effect*, drops      the output: effects, and reports of dropped messages
 //	publish, position   finding the recipients of a message, and its position in the stream
+//	instructions        publishing under a condition (condition) or only once (once)
+//	timer*              delayed messages
+//	sender              the publisher of a stored message, and the scope of names that clients choose
+//	claim*              lines of connections for names, with tokens and leases
 //	session*            connections, sessions and wills, with their subscriptions and queued deliveries
 //	retained*           retained messages, and sending them to new subscriptions
 //	shared              shared subscriptions ($share/)
 //	work*               work queues ($queue/)
 //	history*            persistent sessions that read the history
 //	limits, account*    limits on the state, and each user's shares and quotas
-//	ban, keyvalue       bans, and values that operators store, such as users
+//	ban*, keyvalue      bans, and values that operators store, such as users
 //	bridge*             bridges to remote systems
 //	members*            members that join, leave or are declared dead
-//	clock               consensus time and timers
+//	clock*              consensus time and timers, and a clock that leaves out stalls
 //	tree                the Merkle tree over the stream
 //	records*            the state as keys and values: [Machine.Flush], [Machine.Hash] and [Load]
 //	view                read-only views for operators

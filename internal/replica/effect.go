@@ -86,6 +86,7 @@ type Delivery struct {
 	QoS      byte     // QoS to send it with
 	Retain   bool     // RETAIN flag to send it with
 	Order    bool     // the client asked to get each message's position in the stream
+	Sender   bool     // the client asked to get each message's sender
 	Queue    string   // name of the message's work queue, with topic.DeadSuffix for a dead letter; empty if there is none
 	Position Position
 }
@@ -139,6 +140,8 @@ const (
 	// Refused: a full work queue with the policy RefuseNew matches a Publish (work_refuse.go), or the client ID of a Connect is bound to
 	// another user.
 	Refused
+	// Unmet: a condition of a Publish does not hold.
+	Unmet
 )
 
 // Token lets a node recognise its own transactions in the results. It is never sent to other nodes.
@@ -156,8 +159,11 @@ type Result struct {
 	Node    int    // the member that submitted the transaction
 	Header  Header // zero if it cannot be decoded
 	Outcome Outcome
+	Timer   TimerChange // if not 0, the transaction is a Publish that has no effects of its own
 	Effects []Effect
-	Drops   []loss.Drop // acknowledged messages that the transaction or its timers have dropped, in no particular order
+	Drops   []loss.Drop  // acknowledged messages that the transaction or its timers have dropped, in no particular order
+	Claims  []ClaimEvent // changes of claims, which take effect after the Effects
+	Answer  *Answer      // for a Publish with Instructions that is Applied, Unmet, or Repeated because of its ID; otherwise nil
 	// Own is true if this node submitted the transaction since it started. Token is then the token that it was submitted with. Own results
 	// arrive once each, in the order of submission, and never with the outcome Ignored. The state machine leaves both fields zero; package
 	// node sets them.

@@ -52,6 +52,18 @@ func (m *Machine) Audit() error {
 		add(e.account.Holder, PoolRetained, 1)
 		add(e.account.Holder, PoolRetainedBytes, e.size())
 	}
+	for key := range m.once.byKey {
+		add(key.Holder, PoolOnceIDs, 1)
+	}
+	for _, t := range m.timers.byID {
+		add(t.line.Holder, PoolTimers, 1)
+		add(t.line.Holder, PoolTimerBytes, t.size())
+	}
+	for _, l := range m.claims.lines.All() {
+		for t := l.first; t != nil; t = t.next {
+			add(holderOf(t.owner.client, t.owner.user), PoolClaims, 1+oneIf(t == t.owner.sorted()[0])*t.owner.cost())
+		}
+	}
 	jobBytes := 0
 	for _, q := range m.work.byName {
 		add(q.account.Holder, PoolQueues, 1)

@@ -54,6 +54,24 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		d.text(key)
 		d.text(string(e.Value))
 	}
+	d.numbers(uint64(m.running.now))
+	d.numbers(m.claims.serial, m.claims.token, uint64(m.claims.used), uint64(m.claims.tickets), uint64(len(m.claims.lapsed)))
+	for _, l := range m.claims.lines.All() {
+		d.numbers(l.announced, uint64(l.length))
+		for t := l.first; t != nil; t = t.next {
+			d.text(string(t.owner.appendValue(t.appendValue(nil))))
+		}
+	}
+	for name := range m.sessions.present.All() {
+		d.text(name)
+	}
+	for i := range m.once.queue.Len() {
+		d.text(string((*m.once.queue.At(i)).appendValue(nil)))
+	}
+	d.text(string(m.timers.appendValue(nil)))
+	for _, id := range slices.Sorted(maps.Keys(m.timers.byID)) {
+		d.text(string(m.timers.byID[id].appendValue(nil)))
+	}
 	var quotas []string
 	for _, a := range m.accounts.byHolder {
 		if a.quota != nil {
@@ -126,6 +144,8 @@ func (d *stateDigest) session(s *session) {
 	d.conn(s.conn)
 	d.bits(s.connected, s.persistent, s.anonymous)
 	d.conn(s.overtaken)
+	d.numbers(s.connectedAt)
+	d.text(string(s.willInstructions.appendPrefix(nil)))
 	d.numbers(s.createdAt, uint64(s.expiry), uint64(s.willDelay), uint64(s.willAt.at), uint64(s.endAt.at))
 	d.message(s.will)
 	d.numbers(uint64(len(s.subscriptions)))
@@ -143,13 +163,13 @@ func (d *stateDigest) session(s *session) {
 		d.text(c.sub.filter)
 		d.text(c.after)
 		d.numbers(c.index, c.next, c.end, uint64(c.options.id), uint64(c.options.qos))
-		d.bits(c.options.noLocal, c.options.order)
+		d.bits(c.options.noLocal, c.options.order, c.options.sender)
 	}
 }
 
 func (d *stateDigest) subscription(s subscriptionOptions) {
 	d.numbers(uint64(s.id), uint64(s.qos))
-	d.bits(s.noLocal, s.retainAsPublished, s.order)
+	d.bits(s.noLocal, s.retainAsPublished, s.order, s.sender)
 }
 
 func (d *stateDigest) queue(q *queue) {
@@ -159,7 +179,7 @@ func (d *stateDigest) queue(q *queue) {
 		for _, id := range p.ids() {
 			d.numbers(uint64(id))
 		}
-		d.bits(p.retain, p.received, p.replayed, p.order)
+		d.bits(p.retain, p.received, p.replayed, p.order, p.sender)
 		d.numbers(p.body.position.Index, uint64(p.body.position.Gaps), uint64(p.body.position.Number))
 		d.text(p.group())
 		d.message(p.body.message)

@@ -35,6 +35,13 @@ type Limits struct {
 
 	Bans int
 
+	OnceIDs int // IDs of messages that are remembered for OnceWindow
+
+	Claims int // places in the lines for claims; a connection may have SessionSubscriptions of them
+
+	Timers     int // number of delayed messages
+	TimerBytes int // their total size, including names, messageOverhead and timerOverhead
+
 	Entries    int
 	EntryBytes int // total size of the keys and values that operators store
 }
@@ -55,6 +62,10 @@ var DefaultLimits = Limits{
 	Replay:               1024,
 	WorkQueues:           10_000,
 	Bans:                 10_000,
+	OnceIDs:              1 << 21,
+	Claims:               1 << 20,
+	Timers:               1 << 20,
+	TimerBytes:           1 << 30,
 	Entries:              1 << 20,
 	EntryBytes:           256 << 20,
 }
@@ -75,7 +86,14 @@ const freeClientID = 256
 
 // cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the bytes of its client ID and user name
 // beyond freeClientID.
-func (s *session) cost() int { return sessionCost(s.client, s.will) + userCost(s.user) }
+func (s *session) cost() int {
+	return sessionCost(s.client, s.will) + userCost(s.user) + s.willInstructions.Size()
+}
+
+// cost returns the cost of the session after the CONNECT.
+func (c *Connect) cost() int {
+	return sessionCost(c.ClientID, c.Will) + userCost(c.User) + c.WillInstructions.Size()
+}
 
 func sessionCost(client string, will *Message) int {
 	cost := max(0, len(client)-freeClientID)
@@ -121,6 +139,23 @@ type Counts struct {
 	DirectUnknown   uint64 `json:"direct_unknown"`   // direct messages to a client that does not exist
 	DirectDiscarded uint64 `json:"direct_discarded"` // direct messages discarded because another user resumed the session
 
+	OnceIDs          int    `json:"once_ids"`          // IDs of messages that are remembered
+	OnceRefused      uint64 `json:"once_refused"`      // messages refused because there was no room to remember their ID
+	ConditionsFailed uint64 `json:"conditions_failed"` // messages and wills that were not published because a condition did not hold
+
+	Timers          int    `json:"timers"`           // delayed messages that wait
+	TimerBytes      int    `json:"timer_bytes"`      // their size
+	TimersFired     uint64 `json:"timers_fired"`     // delayed messages that were published
+	TimersCancelled uint64 `json:"timers_cancelled"` // timers that a client or an operator has cancelled
+	TimersRefused   uint64 `json:"timers_refused"`   // timers refused because of Limits, a share or a quota
+
+	ClaimsHeld    int    `json:"claims_held"`
+	ClaimsWaiting int    `json:"claims_waiting"` // places in line behind a holder or a vacant name
+	ClaimsVacant  int    `json:"claims_vacant"`  // names that wait for the end of their last holder's lease
+	ClaimsGranted uint64 `json:"claims_granted"`
+	ClaimsLost    uint64 `json:"claims_lost"`    // claims that ended with their lease
+	ClaimsRefused uint64 `json:"claims_refused"` // claims refused because of Limits
+
 	Applied  uint64 `json:"applied"`
 	Repeated uint64 `json:"repeated"`
 	Stale    uint64 `json:"stale"`
@@ -152,7 +187,10 @@ func (m *Machine) Counts() Counts {
 	c.Retained, c.RetainedBytes = m.retained.topics.Len(), m.retained.bytes
 	c.QueuedBytes += min(c.Queued*m.overhead(), math.MaxInt-c.QueuedBytes)
 	c.Groups, c.WorkQueues = len(m.groups.byName), len(m.work.byName)
-	c.Bans = len(m.bans.byTarget)
+	c.Bans, c.OnceIDs = len(m.bans.byTarget), len(m.once.byKey)
+	c.Timers, c.TimerBytes = len(m.timers.byID), m.timers.bytes
+	c.ClaimsVacant, c.ClaimsWaiting = len(m.claims.lapsed), m.claims.tickets-m.claims.lines.Len()
+	c.ClaimsHeld = m.claims.lines.Len() - c.ClaimsVacant
 	c.Entries, c.EntryBytes = len(m.keyValues.byKey), m.keyValues.bytes
 	return c
 }

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"net/netip"
+
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica/loss"
@@ -22,6 +24,10 @@ type Machine struct {
 	bans      bans
 	bridges   bridges
 	keyValues keyValues
+	once      onceIDs
+	claims    claimTable
+	timers    timers
+	running   runningClock
 	tree      tree
 
 	changes changes
@@ -58,7 +64,7 @@ func New(members int, limits Limits) *Machine {
 	m.accounts.byHolder = map[Holder]*account{}
 	m.groups = groups{changes: &m.changes, byName: map[string]*group{}}
 	m.retained = retained{changes: &m.changes, limits: limits, accounts: &m.accounts, replayed: map[version]*body{}}
-	m.bans = bans{changes: &m.changes, byTarget: map[BanTarget]*ban{}}
+	m.bans = bans{changes: &m.changes, byTarget: map[BanTarget]*ban{}, networks: map[netip.Prefix]bool{}, aliases: map[string]bool{}}
 	m.keyValues = keyValues{changes: &m.changes, byKey: map[string]*storedKeyValue{}}
 	m.bridges.byName = map[string]*bridge{}
 	m.work.byName = map[string]*workQueue{}
@@ -77,6 +83,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.messages = 0
 	before := m.time
 	m.advance(now)
+	m.running.submitter = node
 	if len(m.sessions.unconverted) > 0 {
 		m.convert(before)
 	}
@@ -84,8 +91,15 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	*res = Result{} // cleared and then filled field by field, which is faster than copying a struct literal
 	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
 	m.retained.expire(m.time)
+	m.forgetOnce()
+	if len(m.claims.lapsed) > 0 {
+		m.expireClaims()
+	}
 	m.expireBans(res)
 	m.runTimers(res)
+	if len(m.timers.next) > 0 {
+		m.fireTimers(res)
+	}
 	if len(m.work.expiring)+len(m.work.idle) > 0 {
 		m.expireWork()
 	}
@@ -107,6 +121,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	}
 	if len(m.work.due) > 0 {
 		m.assignJobs(res)
+	}
+	if m.claims.unsettled != nil {
+		m.settleClaims(res)
 	}
 	if m.drops != nil {
 		res.Drops, m.drops = m.drops, nil
@@ -188,6 +205,8 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 		return c.apply(m)
 	case *SetQuota:
 		return c.apply(m)
+	case *CancelTimer:
+		return m.cancelTimer(m.timers.byID[c.ID])
 	case *Suspect:
 		return m.suspect(c, res)
 	case *Approve:
@@ -201,6 +220,10 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	case *Publish:
 		if s := m.members.nodes[res.Node].overtaken[c.Connection]; s != nil {
 			return m.publishOvertaken(s, c, res)
+		}
+	case *End:
+		if m.noteClosure(c, res) {
+			return Applied
 		}
 	case *Tick:
 		return Applied

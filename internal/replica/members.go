@@ -24,14 +24,15 @@ type node struct {
 	incarnation uint64 // 0 before its first transaction
 	next        uint64 // the number that its next transaction must have
 	connections map[uint64]*session
-	overtaken   map[uint64]*session // connections that were taken over but may still publish, by connection number; see Machine.overtake
-	suspectedBy []int               // members that consider this one down, ascending
-	partial     partial             // the command that this member is sending in pieces
-	deaths      uint64              // how often it was declared dead; not part of the replicated state
+	overtaken   map[uint64]*session  // connections that were taken over but may still publish, by connection number; see Machine.overtake
+	claimants   map[uint64]*claimant // by connection number, until the member reports the connection's Closure
+	suspectedBy []int                // members that consider this one down, ascending
+	partial     partial              // the command that this member is sending in pieces
+	deaths      uint64               // how often it was declared dead; not part of the replicated state
 }
 
 func newNode(member int) *node {
-	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}}
+	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}, claimants: map[uint64]*claimant{}}
 }
 
 // Approve reports that the operator of the submitting node approves a new list of members (package membership). It replaces that node's
@@ -187,6 +188,7 @@ func (m *Machine) Resettle(members int) {
 	for i := range m.members.nodes {
 		m.changes.drop(m.members.nodes[i])
 	}
+	m.settleClaims(&res)
 	m.resetMembers(members)
 	for _, s := range m.sessions.byClient {
 		s.conn = Conn{Number: 1} // a placeholder: it has incarnation 0, which no node ever uses
@@ -196,6 +198,10 @@ func (m *Machine) Resettle(members int) {
 		e := *b.BanEntry
 		e.Node, b.BanEntry = 0, &e
 		m.changes.touch(b)
+	}
+	for _, t := range m.timers.byID {
+		t.node = 0
+		m.changes.touch(t)
 	}
 	for _, stored := range m.keyValues.byKey {
 		e := *stored.KeyValue

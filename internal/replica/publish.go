@@ -18,7 +18,22 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 	if once && !m.mayAddUnreleased(s, p.PacketID) {
 		return Full
 	}
-	switch msg := &p.Message; {
+	p.Message.Sender = m.senderOf(s)
+	var outcome Outcome
+	if p.Instructions == nil {
+		outcome = m.publishMessage(s, &p.Message, res)
+	} else {
+		outcome = m.follow(s, p, res)
+	}
+	if once && (outcome == Applied || outcome == Repeated || outcome == Unmet && p.Instructions.Quiet) { // the client gets a successful PUBREC
+		m.addUnreleased(s, p.PacketID)
+	}
+	return outcome
+}
+
+// publishMessage retains and delivers a message, or refuses it without any effect.
+func (m *Machine) publishMessage(s *session, msg *Message, res *Result) Outcome {
+	switch {
 	case msg.Direct:
 		if to, b := m.sendDirect(s, msg, res); to != nil {
 			m.allows(m.exceedsDelivery(to, b, 0))
@@ -33,9 +48,6 @@ func (m *Machine) publish(s *session, p *Publish, res *Result) Outcome {
 		fallthrough
 	default:
 		m.deliver(s, msg, res)
-	}
-	if once {
-		m.addUnreleased(s, p.PacketID)
 	}
 	return Applied
 }
@@ -82,6 +94,7 @@ type match struct {
 	qos    byte
 	retain bool // one of the subscriptions has Retain As Published
 	order  bool // one of the subscriptions requests the message's position
+	sender bool // one of the subscriptions requests the message's sender
 	ids    []uint32
 }
 
@@ -102,7 +115,7 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 	}
 	h.qos = max(h.qos, sub.qos)
 	h.retain = h.retain || sub.retainAsPublished
-	h.order = h.order || sub.order
+	h.order, h.sender = h.order || sub.order, h.sender || sub.sender
 	if sub.id != 0 {
 		h.ids = append(h.ids, sub.id)
 	}
@@ -147,7 +160,7 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 	for _, s := range g.sessions {
 		h := &s.match
 		slices.Sort(h.ids)
-		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order}
+		p := pending{body: b, via: newVia("", h.ids), qos: min(h.qos, msg.QoS), retain: h.retain && msg.Retain, order: h.order, sender: h.sender}
 		if s.bookmark != nil && m.fallBehind(s, &p) {
 			m.overflow(s, res)
 		} else {
@@ -223,7 +236,7 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *se
 	}
 	m.counts.Direct++
 	m.addPublishEffect(Direct, from, msg, res)
-	m.send(to, pending{body: b, qos: msg.QoS}, res)
+	m.send(to, pending{body: b, qos: msg.QoS, sender: m.asksForSender(to, msg.Topic)}, res)
 	return nil, nil
 }
 

@@ -8,6 +8,15 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w := walk{machine: m, f: f, bodies: map[*body]struct{}{}}
 	w.emit(&m.meta)
 	w.emit(&m.tree)
+	w.emit(&m.running)
+	w.claims(&m.claims)
+	for _, e := range m.once.byKey {
+		w.emit(e)
+	}
+	w.emit(&m.timers.timerState)
+	for _, t := range m.timers.byID {
+		w.emit(t)
+	}
 	for i := range m.members.nodes {
 		w.emit(m.members.nodes[i])
 		for _, p := range m.members.nodes[i].partial.pieces {

@@ -8,7 +8,7 @@ import (
 
 func (l *loader) session() record {
 	d := &l.decoder
-	flags := d.flags(sessionEnd)
+	flags := d.Byte()
 	s := &session{connected: flags&sessionConnected != 0, persistent: flags&sessionPersistent != 0, createdAt: l.pastIndex()}
 	s.conn.Node = l.node()
 	s.conn.Incarnation, s.conn.Number = d.Uvarint(), d.connection()
@@ -21,9 +21,16 @@ func (l *loader) session() record {
 	if flags&sessionOvertook != 0 {
 		s.overtaken = Conn{Node: l.node(), Incarnation: d.Uvarint(), Number: d.connection()}
 	}
+	if flags&sessionConnectedAt != 0 {
+		d.require(level.Shares)
+		if s.connectedAt = l.pastIndex(); d.flags(2) != 0 && l.check(d.Byte() == kindInstructions, "instructions") {
+			s.willInstructions = d.instructions()
+		}
+	}
 	if flags&sessionWill != 0 {
 		s.will = l.message()
 	}
+	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will), "instructions of a will")
 	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
 	l.check(s.persistent || s.expiry == 0 && s.connected, "local session without a connection")
 	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions with the same index or client id")
@@ -68,6 +75,7 @@ func (l *loader) connect(s *session) {
 	l.check(n.connections[s.conn.Number] == nil, "two sessions on one connection")
 	l.check(len(n.connections) < m.limits.Connections, "too many connections")
 	n.connections[s.conn.Number] = s
+	m.sessions.indexPresence(s)
 	m.chargeConnection(s, 1)
 }
 
@@ -105,7 +113,7 @@ func (l *loader) subscription() record {
 	h.id = d.uint32()
 	l.check(h.id <= maxSubscriptionID, "subscription identifier")
 	sub := d.subscription()
-	h.filter, h.qos, h.noLocal, h.retainAsPublished, h.order = sub.Filter, sub.QoS, sub.NoLocal, sub.RetainAsPublished, sub.Order
+	h.filter, h.subscriptionOptions = sub.Filter, sub.options(h.id)
 	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "index at which a shared subscription was joined")
 	if d.Err != nil {
 		return nil

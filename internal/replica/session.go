@@ -9,6 +9,7 @@ import (
 type sessions struct {
 	byClient map[string]*session
 	filters  topic.Trie[*session, subscriptionOptions] // the subscriptions of persistent sessions, except shared ones
+	present  topic.Names[*session]                     // the connected sessions, by topic.Presence
 
 	// The timers of disconnected sessions. A timer is urgent if a client may be waiting for its effect, such as a will.
 	urgentTimers, otherTimers schedule
@@ -33,6 +34,10 @@ type session struct {
 	expiry     uint32 // session expiry interval in seconds; 0: the session ends with the connection
 	will       *Message
 	willDelay  uint32 // seconds
+
+	willInstructions *Instructions // nil unless the will has some
+	connectedAt      uint64        // index of the CONNECT of conn; 0 if that was below level.Shares
+	sender           *Sender       // see senderOf
 
 	subscriptions map[string]*storedSubscription // by filter, shared ones included
 	queue         queue
@@ -96,11 +101,15 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 		m.changeUser(s, c.User, a)
 	}
 	s.anonymous = c.User == "" && m.level >= level.Shares
-	m.setWill(s, c.Will)
+	if m.level >= level.Shares {
+		s.connectedAt, s.sender = m.index, nil
+	}
+	m.setWill(s, c.Will, c.WillInstructions)
 	m.groups.eachMembership(s, (*group).markOnline)
 	m.updateWorkers(s)
 	m.changes.touch(s)
 	n.connections[c.Connection] = s
+	m.sessions.indexPresence(s)
 	m.chargeConnection(s, 1)
 	res.effect(Connected, s)
 	if s.persistent {
@@ -123,7 +132,7 @@ func (m *Machine) roomForSession(old *session) bool {
 // roomForWill reports whether the limits allow the CONNECT's will and client ID to replace those of the session old, which may be nil. A
 // CONNECT that needs no more space is never refused.
 func (m *Machine) roomForWill(old *session, c *Connect) bool {
-	had, wants := 0, sessionCost(c.ClientID, c.Will)+userCost(c.User)
+	had, wants := 0, c.cost()
 	if old != nil {
 		had = old.cost()
 	}
@@ -131,9 +140,9 @@ func (m *Machine) roomForWill(old *session, c *Connect) bool {
 }
 
 // setWill replaces the session's will. Nil removes it.
-func (m *Machine) setWill(s *session, will *Message) {
+func (m *Machine) setWill(s *session, will *Message, in *Instructions) {
 	had := s.cost()
-	s.will = will
+	s.will, s.willInstructions = will, in
 	m.chargeWill(s, s.cost()-had)
 }
 
@@ -210,7 +219,7 @@ func (m *Machine) forgetOvertaken(s *session) {
 // publishOvertaken publishes a late message at QoS 0 of the superseded connection. After a late message at QoS 1 or 2, no more are
 // accepted: the client will resend that message, and later messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
-	if p.Message.QoS > 0 {
+	if p.Message.QoS > 0 || p.Instructions != nil { // instructions belong to a connection, and this one has ended
 		m.forgetOvertaken(s)
 		return Stale
 	}

@@ -21,6 +21,7 @@ func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 		s.queue.withdraw(e.Unsent)
 	}
 	m.afterDisconnect(s, e.PublishWill, res)
+	m.noteClosure(e, res)
 	return Applied
 }
 
@@ -29,6 +30,7 @@ func (m *Machine) end(s *session, e *End, res *Result) Outcome {
 func (m *Machine) endConnections(n *node, res *Result) {
 	ended := make([]*session, 0, len(n.connections))
 	groups := map[*group]struct{}{}
+	res.Effects = slices.Grow(res.Effects, len(n.connections))
 	for _, number := range slices.Sorted(maps.Keys(n.connections)) {
 		s := n.connections[number]
 		m.detachConnection(s, Ended, res)
@@ -55,6 +57,8 @@ func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 	m.forgetOvertaken(s)
 	delete(m.members.nodes[s.conn.Node].connections, s.conn.Number)
 	s.connected = false
+	m.sessions.indexPresence(s)
+	m.lapseClaims(s)
 	m.stopParking(s.bookmark)
 	m.chargeConnection(s, -1)
 	m.updateWorkers(s)
@@ -66,7 +70,7 @@ func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
 	m.changes.touch(s)
 	if !publishWill {
-		m.setWill(s, nil)
+		m.setWill(s, nil, nil)
 	}
 	if s.expiry == 0 {
 		m.endSession(s, res)
@@ -110,26 +114,42 @@ func (m *Machine) endSession(s *session, res *Result) {
 	m.chargeSession(s, -1)
 }
 
-// publishWill publishes the will, if there is one. If a limit keeps it from being retained, it is still delivered, because the client is
-// gone and cannot be sent an error.
+// publishWill publishes the will, if there is one, or follows its instructions.
 func (m *Machine) publishWill(s *session, res *Result) {
 	s.willAt.stop()
-	will := s.will
+	will, in := s.will, s.willInstructions
 	if will == nil {
 		return
 	}
-	m.setWill(s, nil)
+	m.setWill(s, nil, nil)
 	m.changes.touch(s)
-	if will.Direct {
-		if to, b := m.sendDirect(s, will, res); to != nil {
+	will.Sender = m.senderOf(s)
+	if in != nil && m.unmet(s, in.If, will) != nil {
+		m.counts.ConditionsFailed++
+		return
+	}
+	if in == nil || in.Timer == nil {
+		m.publishUnattended(s, will, in != nil, res)
+	} else if outcome, _ := m.followTimer(s, in.Timer, will); outcome != Applied {
+		m.lose(loss.TimerDropped, s.owner(), 1)
+	}
+}
+
+// publishUnattended publishes a will or a timer's message. If it cannot be retained because of a limit, it is still delivered, because the
+// client cannot be told. That does not hold for a message whose conditions have just been tested.
+func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, res *Result) {
+	if msg.Direct {
+		if to, b := m.sendDirect(s, msg, res); to != nil {
 			m.loseOverflow(to, b, 0)
 		}
 		return
 	}
-	if will.Retain && !m.retain(s, will) {
-		m.lose(loss.RetainedFull, s.owner(), 1)
+	if msg.Retain && !m.retain(s, msg) {
+		if m.lose(loss.RetainedFull, s.owner(), 1); conditional {
+			return // otherwise the next message with the same condition would win too
+		}
 	}
-	m.deliver(s, will, res)
+	m.deliver(s, msg, res)
 }
 
 // Disconnect closes a client's connection on any node. It is an operator's command. The outcome is Unknown if the

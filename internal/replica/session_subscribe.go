@@ -15,6 +15,17 @@ type subscriptionOptions struct {
 	noLocal           bool
 	retainAsPublished bool
 	order             bool
+	sender            bool
+}
+
+// options returns the options of the subscription with the given subscription identifier.
+func (s *Subscription) options(id uint32) subscriptionOptions {
+	return subscriptionOptions{id, s.QoS, s.NoLocal, s.RetainAsPublished, s.Order, s.Sender}
+}
+
+// on returns the subscription that has these options and the given filter.
+func (o *subscriptionOptions) on(filter string) Subscription {
+	return Subscription{Filter: filter, QoS: o.qos, NoLocal: o.noLocal, RetainAsPublished: o.retainAsPublished, Order: o.order, Sender: o.sender}
 }
 
 // storedSubscription is a session's subscription in the state.
@@ -49,6 +60,10 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 			codes[i] = m.grantFrom(s, &c.Subscriptions[i], c.ID, *c.From)
 			continue
 		}
+		if c.claims(c.Subscriptions[i].Filter) {
+			codes[i] = m.claim(s, &c.Subscriptions[i], c, res)
+			continue
+		}
 		if c.joins(c.Subscriptions[i].Filter) {
 			codes[i] = m.joinQueue(s, &c.Subscriptions[i], c)
 			continue
@@ -73,8 +88,7 @@ func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay boo
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	}
-	sub := subscriptionOptions{id, want.QoS, want.NoLocal, want.RetainAsPublished, want.Order}
-	m.setSubscription(s, want.Filter, sub)
+	m.setSubscription(s, want.Filter, want.options(id))
 	if replays {
 		m.startReplay(s.subscriptions[want.Filter], left, res)
 	}
@@ -87,7 +101,7 @@ func shared(filter string) bool {
 }
 
 func (c *Subscribe) allShared() bool {
-	return !slices.ContainsFunc(c.Subscriptions, func(s Subscription) bool { return !shared(s.Filter) && !c.joins(s.Filter) })
+	return !slices.ContainsFunc(c.Subscriptions, func(s Subscription) bool { return !shared(s.Filter) && !c.joins(s.Filter) && !c.claims(s.Filter) })
 }
 
 func (m *Machine) roomForSubscription(s *session, filter string) bool {
@@ -149,11 +163,12 @@ func (m *Machine) removeSubscription(s *session, filter string) {
 func (m *Machine) unsubscribe(s *session, c *Unsubscribe, res *Result) Outcome {
 	codes := make([]mqtt.ReasonCode, len(c.Filters))
 	for i, filter := range c.Filters {
+		left := m.unclaim(s, filter, res)
 		if w := m.workerOf(s, filter); w != nil {
 			m.removeWorker(w)
 		} else if _, known := s.subscriptions[filter]; known {
 			m.removeSubscription(s, filter)
-		} else {
+		} else if !left {
 			codes[i] = mqtt.NoSubscriptionExisted
 		}
 	}
@@ -190,6 +205,6 @@ func (m *Machine) Shares(client string) (filters []string) {
 // subscription identifier. The Filter field is not set.
 func (m *Machine) Matching(topic string, f func(client string, id uint32, s Subscription)) {
 	m.sessions.filters.Match(topic, func(s *session, sub subscriptionOptions) {
-		f(s.client, sub.id, Subscription{QoS: sub.qos, NoLocal: sub.noLocal, RetainAsPublished: sub.retainAsPublished, Order: sub.order})
+		f(s.client, sub.id, sub.on(""))
 	})
 }

@@ -22,6 +22,8 @@ type Message struct {
 	Index      uint64     `json:"index,omitzero" jsonschema:"the message's index in the stream, if known"`
 	Time       time.Time  `json:"publish_at,omitzero" jsonschema:"the message's consensus time, if known"`
 	From       string     `json:"from_clientid,omitzero" jsonschema:"the client that published a retained message"`
+	FromUser   string     `json:"from_username,omitzero" jsonschema:"that client's user, if it is known"`
+	Version    string     `json:"version,omitzero" jsonschema:"the version of a retained message, for use in conditions"`
 	ExpiresAt  time.Time  `json:"expires_at,omitzero" jsonschema:"when a retained message expires"`
 }
 

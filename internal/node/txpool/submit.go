@@ -77,7 +77,7 @@ func publishSize(cmd replica.Command) int {
 	if !ok {
 		return 0
 	}
-	return publishHead + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
+	return publishHead + p.Instructions.Size() + len(p.Message.Topic) + len(p.Message.Properties) + len(p.Message.Payload)
 }
 
 // Submit submits a command for the client that the argument from identifies; the node's own commands use a zero Key. It waits until there

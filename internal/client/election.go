@@ -12,13 +12,13 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// Claim elects one of several clients that want the same persistent session; the others wait. Plain MQTT gives the session to the client
+// Election elects one of several clients that want the same persistent session; the others wait. Plain MQTT gives the session to the client
 // that connects last, so two reconnecting clients would take it from each other forever.
 //
-// A retained message on the claim's topic shows whether the session is held or free. A client that wants the session subscribes to the
+// A retained message on the election's topic shows whether the session is held or free. A client that wants the session subscribes to the
 // topic and publishes a request there. All clients see the requests in the same order, and the first request after the session has become
 // free wins. If the holder's connection is lost, its will message marks the session as free.
-type Claim struct {
+type Election struct {
 	topic   string
 	holder  string // this client's random id in requests and in the retained message
 	known   bool   // some client has held the session before, so a missing session means that messages may be lost
@@ -43,30 +43,30 @@ const (
 	takenOverPause = time.Second
 )
 
-// NewClaim returns a Claim that uses the topic for its election.
-func NewClaim(topic string) *Claim { return &Claim{topic: topic, holder: rand.Text()} }
+// NewElection returns an Election that uses the topic for its election.
+func NewElection(topic string) *Election { return &Election{topic: topic, holder: rand.Text()} }
 
 // will returns the will that marks the session as free. The server does not publish it while another connection has the session.
-func (c *Claim) will() *mqtt.Will {
-	return &mqtt.Will{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true, Delay: willDelay}
+func (e *Election) will() *mqtt.Will {
+	return &mqtt.Will{Topic: e.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true, Delay: willDelay}
 }
 
 // hold publishes that this client holds the session. It uses the session's own connection, so the message has no effect if another
 // connection has taken over the session in the meantime.
-func (c *Claim) hold(_ context.Context, conn *Client) error {
-	c.known = true
-	return conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionHeld + c.holder), QoS: 1, Retain: true}, nil)
+func (e *Election) hold(_ context.Context, conn *Client) error {
+	e.known = true
+	return conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(sessionHeld + e.holder), QoS: 1, Retain: true}, nil)
 }
 
 // release publishes that the session is free. It ignores an error, since the will then frees the session.
-func (c *Claim) release(conn *Client) {
-	_ = conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil)
+func (e *Election) release(conn *Client) {
+	_ = conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(sessionFree), QoS: 1, Retain: true}, nil)
 }
 
 // await returns when this client has won the election. The parameter "reached" is true if an earlier connection to the server succeeded.
-func (c *Claim) await(ctx context.Context, link *Link, reached bool) error {
+func (e *Election) await(ctx context.Context, link *Link, reached bool) error {
 	for backoff := (pace.Backoff{Min: shortestPause, Max: longestPause}); ; {
-		err := c.watch(ctx, link)
+		err := e.watch(ctx, link)
 		if err == nil || ctx.Err() != nil || isPermanent(err, reached) {
 			return err
 		}
@@ -77,20 +77,20 @@ func (c *Claim) await(ctx context.Context, link *Link, reached bool) error {
 }
 
 // backOff pauses after a connection that lasted for the time "connected" has ended. It returns false if ctx ends.
-func (c *Claim) backOff(ctx context.Context, takenOver bool, connected time.Duration) bool {
-	if connected > c.pause {
-		c.backoff.Reset()
+func (e *Election) backOff(ctx context.Context, takenOver bool, connected time.Duration) bool {
+	if connected > e.pause {
+		e.backoff.Reset()
 	}
-	c.backoff.Min, c.backoff.Max = shortestPause, longestPause
+	e.backoff.Min, e.backoff.Max = shortestPause, longestPause
 	if takenOver {
-		c.backoff.Min = takenOverPause
+		e.backoff.Min = takenOverPause
 	}
-	c.pause = c.backoff.Next()
-	return pace.Sleep(ctx, c.pause+mathrand.N(c.pause))
+	e.pause = e.backoff.Next()
+	return pace.Sleep(ctx, e.pause+mathrand.N(e.pause))
 }
 
 // watch takes part in the election, until this client wins or the connection fails. It uses a separate connection without the session.
-func (c *Claim) watch(ctx context.Context, link *Link) error {
+func (e *Election) watch(ctx context.Context, link *Link) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	messages := make(chan string)
@@ -109,38 +109,38 @@ func (c *Claim) watch(ctx context.Context, link *Link) error {
 	defer conn.leave()
 	defer cancel() // must run before conn.leave, which would wait for an OnMessage that is blocked
 	subscribed := make(chan error, 1)
-	go func() { subscribed <- conn.Subscribe(ctx, c.topic, 1) }()
-	e := election{claim: c, request: func() error {
-		return conn.Send(&mqtt.Publish{Topic: c.topic, Payload: []byte(requestPrefix + c.holder), QoS: 1}, nil)
+	go func() { subscribed <- conn.Subscribe(ctx, e.topic, 1) }()
+	b := ballot{election: e, request: func() error {
+		return conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(requestPrefix + e.holder), QoS: 1}, nil)
 	}}
 	timeout := time.NewTicker(winnerTimeout)
 	defer timeout.Stop()
-	for !e.won {
+	for !b.won {
 		var err error
 		select {
 		case err = <-subscribed:
 			if err == nil {
-				err = e.request()
+				err = b.request()
 			}
 		case message := <-messages:
-			err = e.handle(message)
+			err = b.handle(message)
 		case <-timeout.C:
-			err = e.requestAgain()
+			err = b.requestAgain()
 		case <-conn.Done():
 			err = conn.Err()
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
 		if err != nil {
-			return fmt.Errorf("watch %s: %w", c.topic, err)
+			return fmt.Errorf("watch %s: %w", e.topic, err)
 		}
 	}
 	return nil
 }
 
-// election holds the state that a client that wants the session has learned from the claim's topic.
-type election struct {
-	claim     *Claim
+// ballot holds the state that a client that wants the session has learned from the election's topic.
+type ballot struct {
+	election  *Election
 	request   func() error
 	requested bool   // this client has received its own request, so any retained message has arrived too
 	state     string // the latest "free" or "held by" message; "" if there is none
@@ -149,44 +149,44 @@ type election struct {
 }
 
 // free reports whether no other client holds the session.
-func (e *election) free() bool {
-	holder, held := strings.CutPrefix(e.state, sessionHeld)
-	return !held || holder == e.claim.holder
+func (b *ballot) free() bool {
+	holder, held := strings.CutPrefix(b.state, sessionHeld)
+	return !held || holder == b.election.holder
 }
 
-func (e *election) handle(message string) error {
+func (b *ballot) handle(message string) error {
 	requester, isRequest := strings.CutPrefix(message, requestPrefix)
 	if !isRequest {
-		e.state, e.first = message, ""
-		if e.requested && e.free() {
-			return e.request()
+		b.state, b.first = message, ""
+		if b.requested && b.free() {
+			return b.request()
 		}
 		return nil
 	}
-	if e.first == "" {
-		e.first = requester
+	if b.first == "" {
+		b.first = requester
 	}
-	if requester == e.claim.holder {
-		e.requested = true
-		e.won = e.free() && e.first == requester
-		e.claim.known = e.claim.known || e.state != ""
-		if !e.won {
-			e.claim.onStandby()
+	if requester == b.election.holder {
+		b.requested = true
+		b.won = b.free() && b.first == requester
+		b.election.known = b.election.known || b.state != ""
+		if !b.won {
+			b.election.onStandby()
 		}
 	}
 	return nil
 }
 
 // requestAgain repeats the request if the session is still free although the winner has had time to connect.
-func (e *election) requestAgain() error {
-	if !e.requested || !e.free() {
+func (b *ballot) requestAgain() error {
+	if !b.requested || !b.free() {
 		return nil
 	}
-	e.first = ""
-	return e.request()
+	b.first = ""
+	return b.request()
 }
 
-// Forget deletes a persistent session with its queued messages, and the retained message on its claim's topic.
+// Forget deletes a persistent session with its queued messages, and the retained message on its election's topic.
 func Forget(ctx context.Context, link Link, clientID, topic string) error {
 	o := link.Options
 	o.ClientID = clientID
