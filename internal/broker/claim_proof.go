@@ -18,7 +18,7 @@ import (
 
 // A node that is cut off does not learn that the cluster has ended its clients' connections. So while they have claims, it keeps proving
 // that it still belongs to the cluster: it submits a command, and applies it. If it cannot, it closes the holders' connections before
-// replica.ClaimProofPeriod is over (docs/decisions/0014-claims.md). The age of a proof counts from the submission of its command.
+// replica.ClaimProofPeriod is over (docs/internals/decisions/0014-claims.md). The age of a proof counts from the submission of its command.
 const (
 	proofEvery    = time.Second
 	proofCheck    = 250 * time.Millisecond                  // how often the age of the proof is checked

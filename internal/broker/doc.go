@@ -14,10 +14,10 @@
 //	connect         CONNECT: checks, takeover of an older connection, admission, redirection
 //	auth            logins, permissions, bans, offences
 //	receive         the reader's loop, and acknowledgements from the client
-//	publish         PUBLISH on its way into the stream, its instructions and their answer
+//	publish         PUBLISH on its way into the stream, its instructions (conditions, timers) and their answer
 //	notice          messages from the cluster to one connection
 //	claim           claims on names, and the node's proof that it may serve their holders
-//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages, snapshots, watches, work queues, receipts, $SYS
+//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages, snapshots, holders and presence, work queues, receipts, $SYS
 //	history         subscriptions that read old messages
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A name stays vacant until its last holder must have noticed the end of its connection (docs/decisions/0014-claims.md).
+// A name stays vacant until its last holder must have noticed the end of its connection (docs/internals/decisions/0014-claims.md).
 
 const (
 	// LeaseProperty is the user property of SUBSCRIBE that sets the lease of its claims.

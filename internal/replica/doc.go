@@ -10,11 +10,12 @@
 //	command*, message   the input: commands and their encoding
 //	effect*, drops      the output: effects, and reports of dropped messages
 //	publish, position   finding the recipients of a message, and its position in the stream
-//	instructions        publishing under a condition (condition) or only once (once)
+//	instructions        what a client asks the state machine to do with a message
+//	condition, once     publishing only if a condition holds, and only once
 //	timer*              delayed messages
 //	sender              the publisher of a stored message, and the scope of names that clients choose
 //	claim*              lines of connections for names, with tokens and leases
-//	session*            connections, sessions and wills, with their subscriptions and queued deliveries
+//	session*            connections, sessions and wills, with their subscriptions and queued deliveries; presence
 //	retained*           retained messages, and sending them to new subscriptions
 //	shared              shared subscriptions ($share/)
 //	work*               work queues ($queue/)
@@ -23,7 +24,7 @@
 //	ban*, keyvalue      bans, and values that operators store, such as users
 //	bridge*             bridges to remote systems
 //	members*            members that join, leave or are declared dead
-//	clock*              consensus time and timers, and a clock that leaves out stalls
+//	clock*              consensus time, deadlines, and the running clock, which leaves out stalls
 //	tree                the Merkle tree over the stream
 //	records*            the state as keys and values: [Machine.Flush], [Machine.Hash] and [Load]
 //	view                read-only views for operators

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A timer is a message that waits in the state until its deadline on the running clock (docs/decisions/0015-timers.md). This file stores
-// timers, timer_fire.go publishes them, and timer_encoding.go has their commands and records.
+// A timer is a message that waits in the state until its deadline on the running clock (docs/internals/decisions/0015-timers.md).
+// This file stores timers, timer_fire.go publishes them, and timer_encoding.go has their commands and records.
 
 const (
 	// MaxDelay is the longest time that a message may wait: ten years.
