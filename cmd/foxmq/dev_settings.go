@@ -27,8 +27,8 @@ var devDefaults = map[string]string{"allow-anonymous-login": "true", "keep-strea
 var notForDev = map[string]string{
 	"secret-key":      "it makes a new key for each node",
 	"secret-key-file": "it makes a new key for each node",
-	"data-dir":        "its data is temporary; TMPDIR says where",
-	"cluster-addr":    "its nodes talk on loopback; --cluster-port says where",
+	"data-dir":        "its data is temporary; TMPDIR sets the directory",
+	"cluster-addr":    "its nodes communicate on loopback; --cluster-port sets their ports",
 }
 
 // forOneNode has the settings that several nodes cannot share.

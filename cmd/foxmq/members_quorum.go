@@ -94,7 +94,7 @@ func (o *quorumForecast) refusal() error {
 		remedies = append(remedies, "first bring back or replace "+membership.Name(absent))
 	}
 	if o.staleApproval {
-		why = append(why, "the approval of a member that takes no part would bring the list into force too early")
+		why = append(why, "the approval of an inactive member would make the list take effect too early")
 		remedies = append(remedies, "start the newcomers, if there are any, before further members approve")
 	}
 	if len(o.blocking) > 0 {

@@ -48,7 +48,7 @@ func newReceiptGet() *cobra.Command {
 	return withConnection(cmd, &connection, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		q, err := receipt.ParseTopic(receipt.Topics + strings.Join(args, " "))
 		if err != nil {
-			return usagef("want one place as foxmq sub --order prints it, such as 4711 or 4711.2")
+			return usagef("want one position as foxmq sub --order prints it, such as 4711 or 4711.2")
 		}
 		if o.Output == "" && isTerminal(cmd.OutOrStdout()) {
 			return usagef("a receipt is binary: name a file with --output")

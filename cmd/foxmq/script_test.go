@@ -113,7 +113,7 @@ var random = []struct {
 	{regexp.MustCompile(`\S+ \(process \d+\)`), "<program> (process <number>)"},
 	{regexp.MustCompile(`\d+ records, index \d+, of \S+`), "<backup>"},
 	{regexp.MustCompile(`expires [\d-]+`), "expires <date>"},
-	{regexp.MustCompile(`speaks up to \d+`), "speaks up to <level>"},
+	{regexp.MustCompile(`supports levels up to \d+`), "supports levels up to <level>"},
 	{regexp.MustCompile(`=[0-9a-f]{16}([0-9a-f]{48})?\b`), "=<hash>"},
 }
 

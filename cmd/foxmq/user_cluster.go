@@ -92,7 +92,7 @@ func nameAndHash(cmd *cobra.Command, args []string, hash string, check func(stri
 		return "", "", fmt.Errorf("--hash: %w", err)
 	}
 	if weak := h.Weakness(); weak != "" {
-		warn(cmd.ErrOrStderr(), "whoever sees this hash soon has the password: "+weak+". It is replaced at the next login.")
+		warn(cmd.ErrOrStderr(), "the password can be guessed quickly from this hash: "+weak+". It is replaced at the next login.")
 	}
 	return args[0], hash, nil
 }

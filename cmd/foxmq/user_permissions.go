@@ -35,7 +35,7 @@ func newUserPermit() *cobra.Command {
 		Long:  permitLong,
 		Args:  arguments(1, 1<<16),
 		RunE: func(*cobra.Command, []string) error {
-			return usagef("permit is for users of the cluster: add --cluster; permissions.toml says what others may do")
+			return usagef("permit is for users of the cluster: add --cluster; permissions.toml has the permissions of other users")
 		},
 	}
 	cmd.Flags().BoolVar(&superuser, "superuser", false, "the user may do everything, whatever the rules say")

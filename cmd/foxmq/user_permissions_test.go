@@ -47,7 +47,7 @@ func TestUserMay(t *testing.T) {
 	for _, test := range []struct{ args, want string }{
 		{"alice publish a/b --client-id b", "yes: foxmq.d/permissions.toml:5"},
 		{"alice publish a/b --client-id b --qos 2", "no: foxmq.d/permissions.toml:4 [exit 1]"},
-		{"alice subscribe a/# --client-id b", "yes: foxmq.d/permissions.toml:5; but some of it is withheld: foxmq.d/permissions.toml:1"},
+		{"alice subscribe a/# --client-id b", "yes: foxmq.d/permissions.toml:5; but some matching topics are withheld: foxmq.d/permissions.toml:1"},
 		{"alice subscribe $share/g/a/# --client-id b", "no: foxmq.d/permissions.toml:1 [exit 1]"},
 		{"alice publish $SYS/x", "no: topics below $SYS are read-only [exit 1]"},
 		{"alice publish $foxmq/x", "no: topics below $foxmq/ are read-only [exit 1]"},
@@ -60,7 +60,7 @@ func TestUserMay(t *testing.T) {
 		{"bob publish news/today --admin-addr " + node, `no: no rule matches in source "mosquitto" [exit 1]`},
 		{"carol publish a --admin-addr " + node, "no: there is no such user [exit 1]"},
 		{"carol publish a --admin-addr " + tokens, `foxmq: error: "carol" is not in foxmq.d/users.toml: ask ` + tokens +
-			`: source "jwt" tells what a user may do only when the user logs in [exit 3]`},
+			`: source "jwt" reports a user's permissions only during a login [exit 3]`},
 		{"bob publish a/# --admin-addr " + node, `foxmq: error: "a/#" is not a topic name foxmq: hint: see foxmq user may --help [exit 2]`},
 		{"bob read a", `foxmq: error: "read": want publish or subscribe foxmq: hint: see foxmq user may --help [exit 2]`},
 	} {

@@ -40,7 +40,7 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 	case f.namesFile == "" && f.generate && len(args) != 1:
 		return usagef("--generate-secret takes the place of PASSWORD: want a USERNAME only")
 	case (f.generate || f.namesFile != "") && cmd.Flags().Changed("hash"):
-		return usagef("--hash is of no use with generated secrets")
+		return usagef("--hash cannot be used with generated secrets")
 	}
 	return nil
 }

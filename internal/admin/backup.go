@@ -25,7 +25,7 @@ type BackupParts struct {
 }
 
 // ErrNoHistory means that a backup was asked to include a history that the node does not keep.
-var ErrNoHistory = conflict("this node keeps no history: ask one that has --keep-stream, or take a backup without")
+var ErrNoHistory = conflict("this node keeps no history: ask one that has --keep-stream, or take a backup without the history")
 
 func (s *Server) backupRoutes() []route {
 	return routesIf(s.cfg.Backup != nil, raw("GET /v1/backup", tokens.Administrator, "A backup of the whole cluster, for foxmq restore", backupMedia, s.backup))

@@ -29,7 +29,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	caller, known := s.Identify(bearer(r))
 	switch rt := s.routeOf(r); {
 	case s.cfg.Open && !known && !s.isOwnHost(r.Host):
-		refuse(w, s.deny(w, r, refusal(http.StatusMisdirectedRequest, "WRONG_HOST", "this host has no such name: ask it by its address")), true)
+		refuse(w, s.deny(w, r, refusal(http.StatusMisdirectedRequest, "WRONG_HOST", "the Host header does not name this node: use its IP address in the URL")), true)
 	case fromOtherSite(r) && (rt == nil || rt.role != everybody):
 		refuse(w, refusal(http.StatusForbidden, "FORBIDDEN", "request comes from another site's page"), true)
 	case s.pages != nil && !isAPI(r.URL.Path):

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrNoMessage is returned by History.Erase for a position without a message.
-var ErrNoMessage = refusal(http.StatusNotFound, "NOT_FOUND", "there is no message at that place")
+var ErrNoMessage = refusal(http.StatusNotFound, "NOT_FOUND", "there is no message at that position")
 
 // History gives access to the part of the ordered stream that a node keeps on disk. Its methods must be safe for concurrent use.
 type History interface {

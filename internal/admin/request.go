@@ -167,7 +167,7 @@ func decodeJSON(text []byte, into any) error {
 	d.UseNumber()
 	err := d.Decode(into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("%s cannot be this %.40s: see /v1/openapi.json", cmp.Or(wrong.Field, "the body"), wrong.Value)
+		return fmt.Errorf("%s cannot be a JSON %.40s: see /v1/openapi.json", cmp.Or(wrong.Field, "the body"), wrong.Value)
 	}
 	switch {
 	case errors.Is(err, io.EOF):

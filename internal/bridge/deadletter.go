@@ -147,7 +147,7 @@ type Refusal struct {
 // Refusals is one page of dead letters.
 type Refusals struct {
 	Data   []Refusal `json:"data"`
-	Cursor string    `json:"cursor,omitzero" jsonschema:"asks for the next page; absent on the last"`
+	Cursor string    `json:"cursor,omitzero" jsonschema:"pass this as the parameter cursor to get the next page; absent on the last page"`
 }
 
 // Refusals lists a bridge's dead letters. The name "+" lists those of all bridges, including removed ones.

@@ -88,7 +88,7 @@ func (r *Resent) keep(id, reason string) {
 // checkResend returns an error if the bridge would drop an outgoing dead letter once it is back in the stream.
 func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog int64) error {
 	if p == nil {
-		return errors.New("its bridge is gone; apply one of the same name")
+		return errors.New("the message's bridge was removed; configure a bridge of the same name")
 	}
 	record, _ := connector.ParseRecordID(id) // an invalid id gives the zero ID, which never counts as erased
 	expired := l.Message.HasExpiry && !l.Time.IsZero() && time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
@@ -110,7 +110,7 @@ func (b *Bridges) republish(p *spec.Plan, l *deadLetter, to string) (m replica.M
 	}
 	switch m.Topic = to; {
 	case l.Cut:
-		return m, errors.New("only a part of it was kept")
+		return m, errors.New("only a part of the message was kept")
 	case to == "" || to[0] == '$':
 		return m, errors.New("no rule gives it a topic that does not begin with $; change the rule, or name a topic")
 	case b.refuses(to, nil):

@@ -110,14 +110,14 @@ type Bridge struct {
 	Problem     string  `json:"problem,omitzero" jsonschema:"why it is failing"`
 	Place       uint64  `json:"place" jsonschema:"the first index that it has not finished; 0 if it only receives"`
 	LagMessages int     `json:"lag_messages" jsonschema:"messages and events that wait to be sent, as its owner counts them"`
-	LagSeconds  float64 `json:"lag_seconds" jsonschema:"the age of the oldest of them"`
+	LagSeconds  float64 `json:"lag_seconds" jsonschema:"the age of the oldest message that waits to be sent"`
 	Bytes       int64   `json:"backlog_bytes" jsonschema:"disk space that the stream takes on a node from the bridge's position on"`
 	Limit       int64   `json:"limit_bytes" jsonschema:"the limit on backlog_bytes"`
 	Refusing    bool    `json:"refusing" jsonschema:"whether publishers are refused because of the limit"`
 	Sent        uint64  `json:"sent" jsonschema:"messages sent since the nodes started or the bridge was changed"`
-	Received    uint64  `json:"received" jsonschema:"messages received since then"`
-	Refused     int     `json:"refused" jsonschema:"messages that are retained below $foxmq/refused/NAME/"`
-	LastRefusal string  `json:"last_refusal,omitzero" jsonschema:"the topic and the reason of the newest of them"`
+	Received    uint64  `json:"received" jsonschema:"messages received since the nodes started or the bridge was changed"`
+	Refused     int     `json:"refused" jsonschema:"refused messages, which are retained below $foxmq/refused/NAME/"`
+	LastRefusal string  `json:"last_refusal,omitzero" jsonschema:"the topic of the newest refused message, and why it was refused"`
 	Skipped     []Loss  `json:"skipped" jsonschema:"the latest ranges of indexes that were not sent"`
 	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot run the bridge"`
 }

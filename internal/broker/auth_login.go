@@ -125,7 +125,7 @@ func addressOf(conn net.Conn) netip.Addr {
 }
 
 // ErrPass is returned by Hooks.Authenticate and Config.Accounts to leave the decision to the next source of logins.
-var ErrPass = errors.New("the login is for others to decide")
+var ErrPass = errors.New("the login is left to the next source of users")
 
 // Attempt describes an attempt to log in.
 type Attempt struct {

@@ -177,7 +177,7 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 		if c.program.allowsID(c.id) {
 			return nil
 		}
-		return &mqtt.Error{Code: mqtt.ClientIdentifierNotValid, Detail: "client ids that begin with " + programIDs + " are for programs that hold a node"}
+		return &mqtt.Error{Code: mqtt.ClientIdentifierNotValid, Detail: "client ids that begin with " + programIDs + " are reserved for programs that embed a node"}
 	}
 	if p.Version == mqtt.V31 || p.Version == mqtt.V311 && !p.CleanStart {
 		return &mqtt.Error{Code: mqtt.ClientIdentifierNotValid}

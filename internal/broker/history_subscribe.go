@@ -30,8 +30,8 @@ var (
 	errStart     = errors.New("foxmq-from: want an index such as 1234 or 1234.1, a time such as 2026-01-02T15:04:05Z, or 0 for the oldest")
 	errNotKept   = errors.New("this node keeps no history; start it with --keep-stream")
 	errNoHistory = errors.New("foxmq-from is not for shared subscriptions, queues and $SYS topics")
-	errNoRecalls = errors.New("foxmq-from in a lasting session needs machine level 6")
-	errLagging   = errors.New("this node has not reached that place yet; try again, or try another node")
+	errNoRecalls = errors.New("foxmq-from in a persistent session needs machine level 6")
+	errLagging   = errors.New("this node has not reached that position yet; try again, or try another node")
 	errReaders   = errors.New("too many clients read the history of this node")
 
 	errNoticeHistory = errors.New("foxmq-from is not for claims, holders and presence, which have no history")

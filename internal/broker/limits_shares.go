@@ -163,7 +163,7 @@ func (h *handshake) openQuota() error {
 	c.recordShareRefusal(PoolConnections)
 	b.userQuotas.Leave(c.userQuota, c.id)
 	c.userQuota = nil
-	return &mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has its whole share of this node's connections"}
+	return &mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has used up its share of this node's connections"}
 }
 
 // leaveQuota stops counting a closing connection for its user. Closing may take seconds; meanwhile a full node may evict it.

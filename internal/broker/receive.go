@@ -17,7 +17,7 @@ const streaming = 32
 var (
 	errClosing     = errors.New("the connection is being closed")
 	errDenied      = errors.New("publish denied")
-	errUnavailable = errors.New("the stream takes no more")
+	errUnavailable = errors.New("the node accepts no more commands for ordering")
 )
 
 // receive reads and handles packets until the client leaves or an error ends the connection.

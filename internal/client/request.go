@@ -90,7 +90,7 @@ func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	delete(c.inflight, id)
 	c.mu.Unlock()
 	if p == nil {
-		return fmt.Errorf("%s that nobody waits for", answer.Type())
+		return fmt.Errorf("%s that answers no request", answer.Type())
 	}
 	p.done(answer, nil)
 	return nil

@@ -92,8 +92,8 @@ func fields(of any) (all []*field) {
 // Live is a setting that can be changed while the node runs.
 type Live struct {
 	Value           string `json:"value"`
-	OutlivesRestart bool   `json:"outlives_restart" jsonschema:"it is the value that the node was started with"`
-	AppliesTo       string `json:"applies_to" jsonschema:"a change: to all connections, or to new ones"`
+	OutlivesRestart bool   `json:"outlives_restart" jsonschema:"a restart keeps this value, because the node was started with it"`
+	AppliesTo       string `json:"applies_to" jsonschema:"whether a change applies to all connections, or only to new ones"`
 	Help            string `json:"help"`
 }
 

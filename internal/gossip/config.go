@@ -132,11 +132,11 @@ func (c Config) Validate() error {
 	case c.QueueMessages < 1 || c.QueueBytes < event.MaxMessage:
 		return fmt.Errorf("a queue must hold a message of %d bytes", event.MaxMessage)
 	case c.MinBackoff < 0 || c.MaxBackoff < c.MinBackoff:
-		return errors.New("backoff must not be negative, nor end below its start")
+		return errors.New("backoff must not be negative, and its maximum must not be below its minimum")
 	case c.KeepAlive < 0 || c.IdleTimeout < 2*c.KeepAlive:
 		return errors.New("idle timeout must be at least twice the keep-alive period")
 	case c.HandshakeTimeout < 0 || c.Penalty < 0 || c.MaxPenalty < c.Penalty:
-		return errors.New("handshake timeout and penalty must not be negative, nor the longest penalty shorter")
+		return errors.New("handshake timeout and penalty must not be negative, and the maximum penalty must not be below the penalty")
 	case c.ServeRate < 0 || c.StallTimeout < 0:
 		return errors.New("serve rate and stall timeout must not be negative")
 	}

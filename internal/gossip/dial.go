@@ -107,7 +107,7 @@ func (p *peer) sendHello(conn *quic.Conn) (*link, error) {
 	p.t.setHelloDeadline(stream)
 	mine := p.t.hello(p.nextGeneration())
 	if err = writeHello(stream, mine); err != nil {
-		_ = conn.CloseWithError(codeUnresponsive, "hello not taken")
+		_ = conn.CloseWithError(codeUnresponsive, "the hello could not be sent")
 		return nil, fmt.Errorf("send hello: %w", err)
 	}
 	theirs, err := readHello(stream)

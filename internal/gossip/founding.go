@@ -135,7 +135,7 @@ func (p *peer) askFoundingBook(conn *quic.Conn, hash [sha256.Size]byte) (book *a
 
 func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
 	if len(b) == 0 || len(b) > maxFounding || b[0] > 1 || sha256.Sum256(b[1:]) != hash {
-		return nil, false, fmt.Errorf("%w: not the address book of the hello", errAnswer)
+		return nil, false, fmt.Errorf("%w: the address book differs from the one that the peer's hello named", errAnswer)
 	}
 	if book, err = addressbook.Decode(b[1:]); err != nil {
 		return nil, false, fmt.Errorf("%w: %w", errAnswer, err)

@@ -104,7 +104,7 @@ func TestRefusalTellsWhy(t *testing.T) {
 		server Server
 		text   string
 	}{
-		"no server": {nil, "nothing is served"},
+		"no server": {nil, "this node does not answer requests"},
 		"its words": {serverFunc(func(_ context.Context, _ int, _ []byte, answer io.Writer) error {
 			_, _ = io.WriteString(answer, "not sent")
 			return errors.New("no such checkpoint")
@@ -373,7 +373,7 @@ func TestWhoAsksTooOftenIsHeardLater(t *testing.T) {
 		const later = 8
 		for range requestBurst + later {
 			if _, err := nodes[1].Request(t.Context(), 0, []byte("?")); err == nil || errors.Is(err, ErrNotConnected) {
-				t.Fatal(err) // nothing is served here
+				t.Fatal(err) // this node does not answer requests here
 			}
 		}
 		if took := time.Since(start); took < (later-1)*requestEvery {

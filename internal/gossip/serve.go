@@ -36,7 +36,7 @@ var errRequest = errors.New("malformed request")
 
 // Reasons for refusing a request before it reaches the server.
 var (
-	errNoServer  = errors.New("nothing is served")
+	errNoServer  = errors.New("this node does not answer requests")
 	errBusy      = errors.New("busy with other requests")
 	errElsewhere = errors.New("the address book differs")
 )

@@ -29,8 +29,8 @@ func ExplainInUse(err error, flag string) error {
 	return err
 }
 
-// PortHolder names the process that occupies the port in a listener's error. That works on Linux, for processes of the same user or
-// as root.
+// PortHolder takes the error of a failed Listen, and returns the name of the process that uses the port. It can find the process only on
+// Linux, and only if the process belongs to the same user or this program runs as root. Otherwise it returns "the program that uses it".
 func PortHolder(err error) string {
 	if at, ok := errors.AsType[*net.OpError](err); ok && at.Addr != nil {
 		listened := at.Addr.String()
@@ -46,7 +46,8 @@ func PortHolder(err error) string {
 	return "the program that uses it"
 }
 
-// socketLinks returns the sockets that occupy an address, in the form socket:[inode] that the links in /proc/PID/fd have [proc_pid_net(5)].
+// socketLinks finds the sockets that are bound to an address in the tables of /proc/net (see the manual page proc_pid_net(5)). It returns
+// each as "socket:[INODE]", which is the target of the symbolic link in /proc/PID/fd of a process that has the socket open.
 func socketLinks(network string, wanted netip.AddrPort) (links []string) {
 	network = strings.TrimRight(network, "46")
 	for _, file := range []string{network, network + "6"} {

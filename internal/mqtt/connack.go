@@ -38,7 +38,7 @@ func (d *decoder) connack() *Connack {
 	if d.version != V31 {
 		p.SessionPresent = flags&1 != 0
 		if flags > 1 { // [MQTT-3.2.2-1]
-			d.malformed("reserved acknowledge flags")
+			d.malformed("reserved acknowledge flags are set")
 		}
 	}
 	p.Code = d.connackCode()

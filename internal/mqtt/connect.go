@@ -116,7 +116,7 @@ func (d *decoder) protocol() (v Version, bridge bool) {
 func (d *decoder) checkConnectFlags(flags byte) {
 	switch {
 	case flags&connectReserved != 0: // [MQTT-3.1.2-3]
-		d.malformed("reserved connect flag")
+		d.malformed("the reserved connect flag is set")
 	case flags&connectWillQoS == connectWillQoS: // [MQTT-3.1.2-12]
 		d.malformed("will with QoS 3")
 	case flags&connectWill == 0 && flags&(connectWillQoS|connectWillRetain) != 0: // [MQTT-3.1.2-11] [MQTT-3.1.2-13]

@@ -37,10 +37,10 @@ func FromClient(p Packet) error {
 func fromClientError(p Packet) *Error {
 	switch p := p.(type) {
 	case *Connack, *Suback, *Unsuback, *Pingresp:
-		return &Error{Code: ProtocolError, Detail: "only a server sends it"}
+		return &Error{Code: ProtocolError, Detail: "only a server may send this packet"}
 	case *Publish:
 		if len(p.SubscriptionIDs) > 0 { // [MQTT-3.3.4-6]
-			return &Error{Code: ProtocolError, Detail: "subscription identifier from a client"}
+			return &Error{Code: ProtocolError, Detail: "a client's PUBLISH must not have a subscription identifier"}
 		}
 	case *Disconnect:
 		if reasons[p.Code].where&byServerOnly != 0 || p.ServerReference != "" {
@@ -48,7 +48,7 @@ func fromClientError(p Packet) *Error {
 		}
 	case *Auth:
 		if p.Code == Success {
-			return &Error{Code: ProtocolError, Detail: "only a server ends an authentication"}
+			return &Error{Code: ProtocolError, Detail: "only a server may send AUTH with the reason code Success"}
 		}
 	}
 	return nil

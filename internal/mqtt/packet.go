@@ -83,12 +83,12 @@ func (d *decoder) checkFirst(first byte) {
 	case d.packet == 0, d.packet == TypeAuth && d.version != V5:
 		d.malformed("unknown packet type")
 	case d.packet != TypeConnect && !d.version.known(): // [MQTT-3.1.0-1]
-		d.fail(ProtocolError, "no connect before it")
+		d.fail(ProtocolError, "the first packet must be CONNECT")
 	case d.packet == TypePublish:
 		d.checkPublishFlags(flags)
 	case d.version == V31 && fixedFlags[d.packet] != 0 && flags == fixedFlags[d.packet]|dupFlag:
 	case flags != fixedFlags[d.packet]:
-		d.malformed("reserved flags of the fixed header")
+		d.malformed("wrong reserved flags in the fixed header")
 	}
 }
 

@@ -130,7 +130,7 @@ func (d *decoder) next() bool {
 	case id >= propEnd || properties[id].where&d.where == 0:
 		d.malformed("property not known for this packet")
 	case d.has(id) && properties[id].kind&kindRepeated == 0:
-		d.fail(ProtocolError, "property more than once")
+		d.fail(ProtocolError, "a property occurs more than once")
 	default:
 		d.seen |= 1 << id
 		start := d.rest
@@ -200,9 +200,9 @@ func (d *decoder) checkValue(kind propertyKind) {
 	case kind&kindMask == kindBit && p.number > 1:
 		d.fail(ProtocolError, "property is neither 0 nor 1")
 	case kind&kindNonZero != 0 && p.number == 0 && p.id == propTopicAlias: // [MQTT-3.3.2-8]
-		d.fail(TopicAliasInvalid, "topic alias 0")
+		d.fail(TopicAliasInvalid, "topic alias must not be 0")
 	case kind&kindNonZero != 0 && p.number == 0:
-		d.fail(ProtocolError, "property is 0")
+		d.fail(ProtocolError, "a property has the forbidden value 0")
 	case p.id == propResponseTopic && !validTopic(p.data): // [MQTT-3.3.2-14]
 		d.fail(TopicNameInvalid, "response topic empty or with wildcards")
 	case p.id == propAuthMethod && len(p.data) == 0:

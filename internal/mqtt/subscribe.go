@@ -44,7 +44,7 @@ func (d *decoder) subscribe() *Subscribe {
 		case d.prop.id == propUserProperty:
 			user.add(d)
 		case p.SubscriptionID != 0:
-			d.fail(ProtocolError, "subscription identifier more than once")
+			d.fail(ProtocolError, "more than one subscription identifier")
 		default:
 			p.SubscriptionID = d.prop.number
 		}
@@ -79,15 +79,15 @@ func (d *decoder) subscription() Subscription {
 	s.RetainHandling = options & optionRetainHandling / optionRetainHandling1
 	switch {
 	case options&optionReserved != 0, d.version != V5 && options > optionQoS: // [MQTT-3.8.3-5], [MQTT-3.8.3-4 of 3.1.1]
-		d.malformed("reserved subscription options")
+		d.malformed("reserved bits of the subscription options are set")
 	case s.QoS == 3 && d.version != V5: // [MQTT-3.8.3-4 of 3.1.1]
 		d.malformed("QoS 3")
 	case s.QoS == 3:
 		d.fail(ProtocolError, "QoS 3")
 	case s.RetainHandling == 3:
-		d.fail(ProtocolError, "retain handling 3")
+		d.fail(ProtocolError, "Retain Handling must not be 3")
 	case s.NoLocal && strings.HasPrefix(s.Filter, "$share/"): // [MQTT-3.8.3-4]
-		d.fail(ProtocolError, "no local on a shared subscription")
+		d.fail(ProtocolError, "No Local is not allowed on a shared subscription")
 	}
 	return s
 }

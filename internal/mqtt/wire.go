@@ -34,7 +34,7 @@ func (d *decoder) malformed(detail string) { d.fail(MalformedPacket, detail) }
 // end checks that there is no data left.
 func (d *decoder) end() {
 	if len(d.rest) > 0 && !d.lenient {
-		d.malformed("bytes behind the end")
+		d.malformed("extra bytes after the end of the packet")
 	}
 }
 
@@ -136,7 +136,7 @@ func plainText(b []byte) bool {
 func (d *decoder) packetID() uint16 {
 	id := d.uint16()
 	if id == 0 && d.err == nil {
-		d.fail(ProtocolError, "packet identifier 0")
+		d.fail(ProtocolError, "packet identifier must not be 0")
 	}
 	return id
 }

@@ -23,7 +23,7 @@ import (
 
 // errSwitch ends the node's goroutines so that it can switch to the next list of members. It is returned once the node has both the
 // members' signed proof of the change (a link; see epoch.Link) and the state with which the next list begins.
-var errSwitch = errors.New("the members change")
+var errSwitch = errors.New("the node is switching to the next list of members")
 
 // changeCheckEvery is how often a node checks a change of members that is under way.
 const changeCheckEvery = 250 * time.Millisecond

@@ -64,7 +64,7 @@ func (r *PeerSet) Dials(peer int) bool {
 }
 
 // errNotAllowed is the answer to a request that the peer is not allowed to send.
-var errNotAllowed = errors.New("the asking node may not ask that here")
+var errNotAllowed = errors.New("the peer is not allowed to send this request")
 
 // Serve answers a peer's request if that peer is allowed to send it.
 func (r *PeerSet) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {

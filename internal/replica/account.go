@@ -142,7 +142,7 @@ func (l *loader) holder() (h Holder) {
 	if rest, named := bytes.CutPrefix(d.Rest, holderMark); named && l.machine.level >= level.Shares {
 		d.Rest = rest
 		h = Holder{HolderKind(d.Byte()), string(d.Block(max(maxHolderName, topic.MaxQueueName)))}
-		l.check(h.Kind >= UserHolder && h.Kind <= BridgeHolder, "holder")
+		l.check(h.Kind >= UserHolder && h.Kind <= BridgeHolder, "unknown kind of holder")
 	}
 	return h
 }

@@ -61,7 +61,7 @@ func (d *decoder) setQuota() *SetQuota {
 	for least := uint64(0); d.Err == nil && len(d.Rest) > 0; {
 		p, limit := d.Uvarint(), d.Uvarint()
 		if p < least || p >= uint64(Pools) || limit > NoQuota {
-			d.Fail("quota")
+			d.Fail("invalid pool or limit in a quota")
 			break
 		}
 		c.Limits[p], least = int64(limit), p+1
@@ -103,7 +103,7 @@ func (l *loader) quota() record {
 		return nil
 	}
 	a := m.accounts.byHolder[Holder{UserHolder, c.User}]
-	if !l.check(a != nil && a.quota != nil, "empty quota") {
+	if !l.check(a != nil && a.quota != nil, "quota record without any limit") {
 		return nil
 	}
 	return a.quota

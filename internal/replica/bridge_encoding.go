@@ -94,7 +94,7 @@ func (d *decoder) bridgeSpec() BridgeSpec {
 	for range d.count(MaxBridgeFilters) {
 		filter := string(d.Block(MaxBridgeFilter))
 		if s.Filters = append(s.Filters, filter); !s.Sends || !topic.ValidFilter(filter) {
-			d.Fail("filter of a bridge")
+			d.Fail("invalid topic filter, or a filter in a bridge that does not send")
 		}
 	}
 	return s
@@ -103,7 +103,7 @@ func (d *decoder) bridgeSpec() BridgeSpec {
 func (d *decoder) bridgeName() string {
 	name := string(d.Block(MaxBridgeName))
 	if !ValidBridgeName(name) {
-		d.Fail("name of a bridge")
+		d.Fail("invalid bridge name")
 	}
 	return name
 }
@@ -132,22 +132,22 @@ func (b *bridge) appendValue(dst []byte) []byte {
 func (l *loader) bridge() record {
 	d, m := &l.decoder, l.machine
 	spec := d.bridgeSpec()
-	if !l.check(m.level >= level.Queues && len(m.bridges.byName) < MaxBridges, "unexpected bridge") {
+	if !l.check(m.level >= level.Queues && len(m.bridges.byName) < MaxBridges, "too many bridges, or a bridge below machine level 6") {
 		return nil
 	}
 	b := m.bridges.add(spec.Name)
 	m.bridges.specify(b, &spec)
 	b.Note = string(d.Block(MaxBridgeNote))
 	b.Paused, b.Term, b.Owner, b.Position, b.Lost = d.flags(2) != 0, d.Uvarint(), l.node(), d.Uvarint(), d.Uvarint()
-	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "owner of a bridge")
-	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0), "position of a bridge")
+	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "a bridge's term is in the future, or it has an owner but no term")
+	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0), "a bridge's position is in the future, or does not agree with whether it sends")
 	for range d.count(maxLosses) {
 		b.Losses = append(b.Losses, Loss{l.pastIndex(), l.pastIndex(), d.lossCause()})
 	}
-	l.check((b.Lost == 0) == (b.Losses == nil), "losses of a bridge")
+	l.check((b.Lost == 0) == (b.Losses == nil), "a bridge's count of losses contradicts its list of losses")
 	for range d.count(MaxBridgeSources) {
 		source, offset := d.offset()
-		l.check(source != "", "source of a bridge")
+		l.check(source != "", "a bridge has an offset for a source without a name")
 		b.offsets[source] = offset
 	}
 	l.refresh(b)

@@ -124,7 +124,7 @@ func (l *loader) refresh(b *bridge) {
 		return
 	}
 	b.inStep, b.InStepAt = d.flags(2) != 0, d.Uvarint()
-	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep), "last contact of a bridge")
+	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep), "the index at which a bridge was last up to date is missing or in the future")
 	for range d.count(MaxBridgeReplaced) {
 		name := d.Uvarint()
 		b.replaced[name] = replaced{d.Uvarint(), l.pastIndex()}

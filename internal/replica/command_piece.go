@@ -46,7 +46,7 @@ func (d *decoder) piece() *Piece {
 	total, number := d.Uvarint(), d.uint16()
 	offset := uint64(number) * PieceSize
 	if total <= PieceSize || total > MaxCommand || offset >= total || uint64(len(d.Rest)) != min(total-offset, PieceSize) {
-		d.Fail("piece")
+		d.Fail("a piece of a long command has a wrong size or number")
 	}
 	p := &Piece{Total: int(total), Number: int(number), Data: d.Rest}
 	d.Rest = nil
@@ -122,11 +122,11 @@ func (s *storedPiece) appendValue(dst []byte) []byte {
 
 func (l *loader) piece() record {
 	member, p := l.node(), l.decoder.piece()
-	if !l.check(!p.Last(), "the last piece of a command") {
+	if !l.check(!p.Last(), "the last piece of a long command is stored instead of applied") {
 		return nil
 	}
 	s := l.machine.collect(l.machine.members.nodes[member], p)
-	if !l.check(s != nil, "a piece without the one before it") {
+	if !l.check(s != nil, "a piece of a long command is stored without the previous piece") {
 		return nil
 	}
 	return s

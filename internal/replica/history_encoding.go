@@ -30,7 +30,7 @@ func (s *Subscribe) appendHead(dst []byte) []byte {
 func (d *decoder) subscribeFrom() *Subscribe {
 	from, s := d.start(), d.subscribe()
 	if s.From = &from; slices.ContainsFunc(s.Subscriptions, func(one Subscription) bool { return shared(one.Filter) }) {
-		d.Fail("shared subscription to the history")
+		d.Fail("a shared subscription cannot read the history")
 	}
 	return s
 }
@@ -68,7 +68,7 @@ func (d *decoder) past(end Start, most int) (messages []Past) {
 		d.Rest = message
 		d.message(p.Message)
 		if !p.Start().after(last) || !end.after(p.Start()) || len(messages) == most {
-			d.Fail("messages of the history")
+			d.Fail("history messages are out of order, out of range or too many")
 		}
 		d.Rest, last, messages = rest, p.Start(), append(messages, p)
 	}
@@ -94,12 +94,12 @@ func (l *loader) bookmark() record {
 	d, m := &l.decoder, l.machine
 	b := &bookmark{session: l.sessionRef(), version: l.pastIndex()}
 	parks, live, count := d.Uvarint(), d.Uvarint(), d.Uvarint()
-	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind, "subscriptions of a bookmark") {
+	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind, "a bookmark has a wrong number of subscriptions, or is below machine level 6") {
 		return nil
 	}
 	for i := range count {
 		h := b.session.subscriptions[string(d.Block(math.MaxUint16))]
-		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter), "bookmark without its subscription") {
+		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter), "a bookmark names a missing, shared or repeated subscription") {
 			return nil
 		}
 		if i < live {

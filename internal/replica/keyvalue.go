@@ -55,7 +55,7 @@ func (d *decoder) put() *Put {
 func (d *decoder) entryKey() string {
 	key := string(d.Block(MaxEntryKey))
 	if d.Err == nil && !validEntryKey(key) {
-		d.Fail("key of an entry")
+		d.Fail("invalid entry key")
 	}
 	return key
 }

@@ -30,7 +30,7 @@ func (d *decoder) rise() *Rise {
 	for d.Err == nil && len(d.Rest) > 0 {
 		promise, rest, err := event.DecodeLevelPromise(d.Rest)
 		if err != nil || len(r.Promises) == event.MaxMembers {
-			d.Fail("level promise")
+			d.Fail("malformed level promise, or too many of them")
 			break
 		}
 		r.Promises, d.Rest = append(r.Promises, promise), rest

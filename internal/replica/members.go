@@ -74,7 +74,7 @@ func (d *decoder) approve() *Approve {
 	until := d.Uvarint()
 	list, rest, err := membership.DecodeList(d.Rest)
 	if d.Rest = rest; err != nil || until > math.MaxInt64 {
-		d.Fail("approval")
+		d.Fail("malformed approval of a member list")
 	}
 	return &Approve{List: list, Until: int64(until)}
 }
@@ -83,7 +83,7 @@ func (d *decoder) confirm() *Confirm {
 	d.require(level.Queues)
 	promise, rest, err := event.DecodeLevelPromise(d.Rest)
 	if d.Rest = nil; err != nil || len(rest) != len(event.Domain{}) {
-		d.Fail("level promise")
+		d.Fail("malformed level promise")
 		return nil
 	}
 	return &Confirm{List: event.Domain(rest), Promise: promise}
@@ -167,7 +167,7 @@ func (l *loader) members() {
 	d, m := &l.decoder, l.machine
 	switches, width := d.Uvarint(), d.Uvarint()
 	poll, rest, err := membership.DecodePoll(d.Rest)
-	if !l.check(err == nil && m.level >= level.Queues && width <= event.MaxMembers, "members") {
+	if !l.check(err == nil && m.level >= level.Queues && width <= event.MaxMembers, "invalid record of the members") {
 		return
 	}
 	m.grow(int(width))

@@ -83,6 +83,6 @@ func (l *loader) gaps() int64 {
 	}
 	l.decoder.Uvarint()
 	gaps := l.time()
-	l.check(gaps > 0 && l.machine.level >= level.Queues, "gaps of a retained message")
+	l.check(gaps > 0 && l.machine.level >= level.Queues, "a retained message's time of gaps is 0, or is stored below machine level 6")
 	return gaps
 }

@@ -60,7 +60,7 @@ func (l *loader) load(key, value []byte) error {
 	}
 	l.last = append(l.last[:0], key...)
 	r := l.record(key[0])
-	l.check(len(d.Rest) == 0, "bytes behind the record")
+	l.check(len(d.Rest) == 0, "extra bytes after the record")
 	if d.Err != nil {
 		return d.Err
 	}
@@ -81,7 +81,7 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 	l.element = appendElement(l.element[:0], r)
 	l.read = binary.AppendUvarint(l.read[:0], uint64(len(key)))
 	l.read = append(append(l.read, key...), value...)
-	if !l.check(bytes.Equal(l.element, l.read), "not the canonical form") {
+	if !l.check(bytes.Equal(l.element, l.read), "the record is not in its canonical encoding") {
 		return l.decoder.Err
 	}
 	k := r.tracked()
@@ -92,7 +92,7 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 
 // record reads the value of a record of the given kind. It returns nil only after a failure.
 func (l *loader) record(kind byte) record {
-	if !l.check(kind == recordMeta || l.machine.index > 0, "no meta record before it") || !l.check(recordReaders[kind] != nil, "unknown kind") {
+	if !l.check(kind == recordMeta || l.machine.index > 0, "the first record is not the meta record") || !l.check(recordReaders[kind] != nil, "unknown kind") {
 		return nil
 	}
 	return recordReaders[kind](l)
@@ -133,7 +133,7 @@ var recordReaders = [256]func(*loader) record{
 // pastIndex reads the index of a transaction that was already applied.
 func (l *loader) pastIndex() uint64 {
 	index := l.decoder.Uvarint()
-	l.check(index > 0 && index <= l.machine.index, "index")
+	l.check(index > 0 && index <= l.machine.index, "stream index is 0 or in the future")
 	return index
 }
 
@@ -148,10 +148,10 @@ func (l *loader) message() *Message {
 func (l *loader) meta() record {
 	m := &l.machine.meta
 	m.index, m.time, m.bodies = l.decoder.Uvarint(), l.time(), l.decoder.Uvarint()
-	l.check(m.index > 0, "index 0")
+	l.check(m.index > 0, "the meta record has stream index 0")
 	if len(l.decoder.Rest) > 0 {
 		m.level, m.gaps = l.decoder.Uvarint(), l.time()
-		l.check(m.level > level.First && m.level <= level.Highest, "level")
+		l.check(m.level > level.First && m.level <= level.Highest, "unsupported machine level")
 	}
 	if len(l.decoder.Rest) > 0 {
 		l.members()
@@ -166,7 +166,7 @@ func (l *loader) member() record {
 	}
 	n := l.machine.members.nodes[number]
 	n.incarnation, n.next = l.decoder.Uvarint(), l.decoder.Uvarint()
-	l.check(n.incarnation > 0, "incarnation 0")
+	l.check(n.incarnation > 0, "incarnation 0 is invalid")
 	for last := -1; l.decoder.Err == nil && len(l.decoder.Rest) > 0; {
 		by := l.node()
 		l.check(by > last && by != n.member, "invalid list of suspecting members")
@@ -179,17 +179,17 @@ func (l *loader) member() record {
 // bodyID reads the ID of a queued message (body) that was already created; 0 means none.
 func (l *loader) bodyID() uint64 {
 	id := l.decoder.Uvarint()
-	l.check(id <= l.machine.bodies, "body id")
+	l.check(id <= l.machine.bodies, "message ID that was never assigned")
 	return id
 }
 
 func (l *loader) body() record {
 	sender := l.holder()
 	b := &body{position: l.position(), id: l.bodyID(), time: l.time(), message: l.message()}
-	if sender.Kind != UnknownHolder && l.check(b.message.Direct, "sender of a message that is not direct") {
+	if sender.Kind != UnknownHolder && l.check(b.message.Direct, "a sender is stored for a message that is not a direct message") {
 		b.sender = l.machine.accounts.of(sender)
 	}
-	l.check(b.id > 0, "body 0")
+	l.check(b.id > 0, "message ID 0 is invalid")
 	l.bodies[b.id] = b
 	l.unused++
 	return b
@@ -217,7 +217,7 @@ func (l *loader) retained() record {
 // client reads a client ID and reuses the string if other records have the same one.
 func (l *loader) client() string {
 	b := l.decoder.Block(1<<16 - 1)
-	if !l.check(validClientID(b), "client id") {
+	if !l.check(validClientID(b), "invalid client id") {
 		return ""
 	}
 	if s, ok := l.clients.lookup(b); ok {

@@ -29,12 +29,12 @@ func (l *loader) block() record {
 		return nil
 	}
 	b := s.blockFor(first, false)
-	l.check(len(b.list) == 0 && b == s.queue.blocks[len(s.queue.blocks)-1], "block out of order")
+	l.check(len(b.list) == 0 && b == s.queue.blocks[len(s.queue.blocks)-1], "blocks of deliveries are out of order")
 	b.list = make([]pending, 0, min(len(d.Rest), blockSize))
 	for id := uint64(0); d.Err == nil && len(d.Rest) > 0; {
 		offset, length, p := uint64(d.Byte()), uint64(d.Byte()), l.flags()
 		p.via = newVia(l.groupName(), l.ids(d.Uvarint()))
-		l.check(offset+length <= blockSize, "range beyond its block")
+		l.check(offset+length <= blockSize, "a range of deliveries extends beyond its block")
 		for i := range length {
 			step := d.Uvarint()
 			id += step>>1 ^ -(step & 1) // zigzag decoding, as in binary.Varint
@@ -43,7 +43,7 @@ func (l *loader) block() record {
 		}
 	}
 	b.list = shrunk(b.list)
-	l.check(len(b.list) > 0, "empty block")
+	l.check(len(b.list) > 0, "a block has no deliveries")
 	return b
 }
 
@@ -56,7 +56,7 @@ func (l *loader) flags() pending {
 	}
 	l.check(!p.order || l.machine.level >= level.Queues, "positions are not supported at this machine level")
 	l.check(!p.sender || l.machine.level >= level.Shares, "senders are not supported at this machine level")
-	l.check(p.qos == 1 && !p.received || p.qos == 2, "QoS")
+	l.check(p.qos == 1 && !p.received || p.qos == 2, "a delivery's QoS is invalid, or does not fit its state")
 	return p
 }
 
@@ -68,9 +68,9 @@ func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 		m.reserve(b.session, 1)
 	}
 	i, _ := b.search(number)
-	ok := l.check(p.body != nil && p.body.recorded, "no such body") &&
-		l.check(i == len(b.list) && number < q.next, "number of a delivery") &&
-		l.check(m.roomInAll(p.body, p.ownBytes(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.ownBytes())), "too much in queues")
+	ok := l.check(p.body != nil && p.body.recorded, "a delivery refers to a missing message") &&
+		l.check(i == len(b.list) && number < q.next, "a delivery's number is out of order or was never assigned") &&
+		l.check(m.roomInAll(p.body, p.ownBytes(), 0) && (p.replayed || m.roomInQueue(q, p.body, p.ownBytes())), "queued messages exceed their limit")
 	if ok {
 		l.unused -= oneIf(p.body.uses == 0)
 		m.addDelivery(b, number, p)
@@ -92,7 +92,7 @@ func (l *loader) ids(most uint64) (ids []uint32) {
 	d := &l.decoder
 	for least := uint32(1); d.Err == nil && len(d.Rest) > 0 && uint64(len(ids)) < most; {
 		id := d.uint32()
-		l.check(id >= least && id <= maxSubscriptionID, "subscription identifiers")
+		l.check(id >= least && id <= maxSubscriptionID, "subscription identifiers are out of order or too large")
 		ids = append(ids, id)
 		least = id
 	}

@@ -23,14 +23,14 @@ func (l *loader) session() record {
 	}
 	if flags&sessionConnectedAt != 0 {
 		d.require(level.Shares)
-		if s.connectedAt = l.pastIndex(); d.flags(2) != 0 && l.check(d.Byte() == kindInstructions, "instructions") {
+		if s.connectedAt = l.pastIndex(); d.flags(2) != 0 && l.check(d.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
 			s.willInstructions = d.instructions()
 		}
 	}
 	if flags&sessionWill != 0 {
 		s.will = l.message()
 	}
-	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will), "instructions of a will")
+	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will), "will instructions without a will, or with foxmq-once")
 	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
 	l.check(s.persistent || s.expiry == 0 && s.connected, "local session without a connection")
 	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions with the same index or client id")
@@ -71,7 +71,7 @@ func (l *loader) addSession(s *session) {
 func (l *loader) connect(s *session) {
 	m := l.machine
 	n := m.members.nodes[s.conn.Node]
-	l.check(s.conn.Incarnation == n.incarnation, "connection of another incarnation")
+	l.check(s.conn.Incarnation == n.incarnation, "a session's connection is not from its node's current run")
 	l.check(n.connections[s.conn.Number] == nil, "two sessions on one connection")
 	l.check(len(n.connections) < m.limits.Connections, "too many connections")
 	n.connections[s.conn.Number] = s
@@ -82,9 +82,9 @@ func (l *loader) connect(s *session) {
 func (l *loader) overtake(s *session) {
 	m := l.machine
 	n := m.members.nodes[s.overtaken.Node]
-	l.check(m.level >= level.Queues && s.connected, "unexpected superseded connection")
-	l.check(s.overtaken.Incarnation == n.incarnation, "superseded connection of another incarnation")
-	l.check(n.overtaken[s.overtaken.Number] == nil, "one connection superseded twice")
+	l.check(m.level >= level.Queues && s.connected, "a session has a taken-over connection while disconnected, or below machine level 6")
+	l.check(s.overtaken.Incarnation == n.incarnation, "a taken-over connection is not from its node's current run")
+	l.check(n.overtaken[s.overtaken.Number] == nil, "two sessions have taken over the same connection")
 	n.overtaken[s.overtaken.Number] = s
 }
 
@@ -103,7 +103,7 @@ func (l *loader) disconnect(s *session, willAt, endAt int64, urgent bool) {
 // sessionRef reads the index of the CONNECT that created a session (createdAt), and returns that session, or nil if there is none.
 func (l *loader) sessionRef() *session {
 	s := l.sessions[l.decoder.Uvarint()]
-	l.check(s != nil, "no such session")
+	l.check(s != nil, "the record refers to a missing session")
 	return s
 }
 
@@ -111,16 +111,16 @@ func (l *loader) subscription() record {
 	d, m := &l.decoder, l.machine
 	h := &storedSubscription{session: l.sessionRef(), joined: d.Uvarint()}
 	h.id = d.uint32()
-	l.check(h.id <= maxSubscriptionID, "subscription identifier")
+	l.check(h.id <= maxSubscriptionID, "subscription identifier too large")
 	sub := d.subscription()
 	h.filter, h.subscriptionOptions = sub.Filter, sub.options(h.id)
-	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "index at which a shared subscription was joined")
+	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "a subscription's join index is in the future, or does not agree with whether it is shared")
 	if d.Err != nil {
 		return nil
 	}
 	s := h.session
-	l.check(s.persistent || h.joined > 0, "subscription of a local session")
-	if !l.check(s.subscriptions[h.filter] == nil && m.roomForSubscription(s, h.filter), "too many subscriptions") {
+	l.check(s.persistent || h.joined > 0, "a subscription that is not shared is stored for a local session")
+	if !l.check(s.subscriptions[h.filter] == nil && m.roomForSubscription(s, h.filter), "duplicate subscription, or too many subscriptions") {
 		return nil
 	}
 	l.missingGroups += oneIf(h.joined > 0 && m.groups.byName[h.filter] == nil)
@@ -137,7 +137,7 @@ func (l *loader) page() record {
 	for i := range p.ids {
 		p.ids[i] = binary.BigEndian.Uint64(d.Fixed(8))
 	}
-	if !l.check(!p.empty(), "empty page") || d.Err != nil {
+	if !l.check(!p.empty(), "a record of packet identifiers that wait for PUBREL is empty") || d.Err != nil {
 		return nil
 	}
 	l.machine.chargePage(p.session, 1)

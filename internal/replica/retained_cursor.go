@@ -85,12 +85,12 @@ func (l *loader) cursor() record {
 	id, sub := d.uint32(), d.subscription()
 	c.options = subscriptionOptions{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order, sender: sub.Sender}
 	c.after = string(d.Block(math.MaxUint16))
-	l.check(id <= maxSubscriptionID, "subscription identifier")
+	l.check(id <= maxSubscriptionID, "subscription identifier too large")
 	if !l.check(l.machine.level >= level.Queues, "cursors are not supported at this machine level") {
 		return nil
 	}
 	c.sub = s.subscriptions[sub.Filter]
-	l.check(c.sub != nil && c.sub.joined == 0 && c.sub.cursor == nil, "cursor without a subscription of its own")
+	l.check(c.sub != nil && c.sub.joined == 0 && c.sub.cursor == nil, "a cursor's subscription is missing, shared, or has a cursor already")
 	unused := c.next
 	if last := s.lastCursor(); last != nil {
 		l.check(last.index <= c.index && last.end <= c.next, "cursors out of order")
@@ -99,10 +99,10 @@ func (l *loader) cursor() record {
 		}
 	}
 	for number := range s.queue.from(unused) {
-		l.check(number >= c.end, "delivery with a reserved number")
+		l.check(number >= c.end, "a delivery has a number that a cursor has reserved")
 		break
 	}
-	if !l.check(c.next < c.end && c.end <= s.queue.next, "numbers of a cursor") {
+	if !l.check(c.next < c.end && c.end <= s.queue.next, "a cursor's range of delivery numbers is empty or was never assigned") {
 		return nil
 	}
 	l.machine.addCursor(c)

@@ -28,7 +28,7 @@ func (l *loader) tree() record {
 	edge := m.tree.Edge()
 	rest, err := edge.Decode(l.decoder.Rest)
 	l.decoder.Rest = rest
-	l.check(err == nil && m.level >= level.Queues && edge.Size > 0 && edge.Size <= m.index, "tree")
+	l.check(err == nil && m.level >= level.Queues && edge.Size > 0 && edge.Size <= m.index, "invalid record of the Merkle tree")
 	return &m.tree
 }
 

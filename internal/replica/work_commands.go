@@ -116,7 +116,7 @@ func (d *decoder) workCommand(kind byte) Command {
 	}
 	terms := &QueueTerms{Settings: d.queueSettings(), Window: d.uint16()}
 	if terms.Window == 0 || d.Byte() != kindSubscribe {
-		d.Fail("terms of a queue")
+		d.Fail("a queue's terms have a window of 0, or no SUBSCRIBE follows them")
 	}
 	s := d.subscribe()
 	s.Queues = terms
@@ -126,7 +126,7 @@ func (d *decoder) workCommand(kind byte) Command {
 func (d *decoder) setQueue() *SetQueue {
 	c := &SetQueue{Name: d.laneName(), Filter: string(d.Block(math.MaxUint16)), Settings: d.queueSettings()}
 	if !topic.ValidQueueName(c.Name) || c.Filter != "" && !topic.ValidQueueFilter(c.Filter) {
-		d.Fail("name or filter of a queue")
+		d.Fail("invalid queue name or filter")
 	}
 	return c
 }
@@ -138,7 +138,7 @@ func (d *decoder) laneName() string {
 func (d *decoder) queueSettings() QueueSettings {
 	s := QueueSettings{d.uint32(), d.uint32(), d.uint32(), d.uint32(), d.uint32()}
 	if !s.Valid() {
-		d.Fail("settings of a queue")
+		d.Fail("invalid queue settings")
 	}
 	return s
 }
@@ -150,7 +150,7 @@ func (d *decoder) refusals() []uint64 {
 	}
 	list := d.ascending()
 	if len(list) == 0 {
-		d.Fail("bytes behind the command")
+		d.Fail("empty list of refused deliveries")
 	}
 	return list
 }

@@ -30,7 +30,7 @@ func (l *loader) workQueue() record {
 	q.serial, q.dropped = d.Uvarint(), d.Uvarint()
 	m.watchIdle(q, l.time())
 	m.setPolicy(q, d.policy())
-	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder, "a queue that refuses and is not the operator's")
+	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder, "a queue refuses publishers, but does not belong to the operator")
 	return q
 }
 
@@ -58,8 +58,8 @@ func (l *loader) worker() record {
 	w.subscriptionOptions = subscriptionOptions{
 		id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0, sender: flags&workerSender != 0,
 	}
-	l.check(!w.sender || l.machine.level >= level.Shares, "sender below its level")
-	if !l.check(w.window > 0 && id <= maxSubscriptionID, "options of a queue's member") ||
+	l.check(!w.sender || l.machine.level >= level.Shares, "senders are not supported at this machine level")
+	if !l.check(w.window > 0 && id <= maxSubscriptionID, "a queue's subscriber has a window of 0, or too large a subscription identifier") ||
 		!l.check(w.servedAt <= w.lane.queue.serial && w.lane.queue.idleSince == 0, "member is inconsistent with its queue") {
 		return nil
 	}
@@ -83,8 +83,8 @@ func (j *job) appendValue(dst []byte) []byte {
 func (l *loader) job() record {
 	d, m := &l.decoder, l.machine
 	in, serial, b := l.lane(), d.Uvarint(), l.bodies[d.Uvarint()]
-	if !l.check(b != nil && b.recorded && b.sender == nil, "no such body") || !l.check(serial <= in.queue.serial, "number of a job") ||
-		!l.check(m.roomInAll(b, jobOverhead, 0), "too much in queues") {
+	if !l.check(b != nil && b.recorded && b.sender == nil, "a job refers to a missing or direct message") || !l.check(serial <= in.queue.serial, "a job's number was never assigned") ||
+		!l.check(m.roomInAll(b, jobOverhead, 0), "queued messages exceed their limit") {
 		return nil
 	}
 	l.unused -= oneIf(b.uses == 0)
@@ -94,7 +94,7 @@ func (l *loader) job() record {
 		return j
 	}
 	s, number := l.sessionRef(), d.Uvarint()
-	if d.Err == nil && l.check(s.connected && number < s.queue.next && s.ensureWork().jobs[number] == nil, "holder of a job") {
+	if d.Err == nil && l.check(s.connected && number < s.queue.next && s.ensureWork().jobs[number] == nil, "a job is held by a disconnected session, or under an invalid delivery number") {
 		m.giveJob(j, s, number)
 	}
 	return j

@@ -56,7 +56,7 @@ func (d *decoder) policy() QueuePolicy {
 	}
 	p := QueuePolicy(d.Byte())
 	if p != DropNew && p != RefuseNew {
-		d.Fail("policy of a queue")
+		d.Fail("unknown policy for a full queue")
 	}
 	return p
 }

@@ -47,7 +47,7 @@ func (s *Store) NewImport(identity []byte) (*Import, error) {
 }
 
 // errOther means that the existing data belongs to another checkpoint.
-var errOther = errors.New("another checkpoint")
+var errOther = errors.New("the existing data belongs to another checkpoint")
 
 // resume opens the data of an earlier attempt. It reads every record, so that damage from a power loss is found now.
 func (i *Import) resume() error {

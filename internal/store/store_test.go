@@ -196,7 +196,7 @@ func TestVersionIsRefused(t *testing.T) {
 	open(t, dir).Close()
 	for content, want := range map[string]string{
 		"foxmq data 3\n": "is in data format 3, and this foxmq reads formats 1 and 2 only",
-		"something":      "is not of foxmq",
+		"something":      "was not written by foxmq",
 		"":               "it is cut short",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, nameVersion), []byte(content), 0o600); err != nil {

@@ -102,7 +102,7 @@ func readVersion(dir string) (version, error) {
 	}
 	format, ours := strings.CutPrefix(strings.TrimSpace(string(data)), versionName)
 	if !ours {
-		return version{}, fmt.Errorf("%s is not of foxmq: %q", path, brief(data))
+		return version{}, fmt.Errorf("%s was not written by foxmq: %q", path, brief(data))
 	}
 	return version{}, fmt.Errorf("%s is in data format %s, and this foxmq reads formats 1 and 2 only; use the foxmq that wrote it, or a newer one",
 		dir, brief([]byte(format)))
@@ -131,7 +131,7 @@ func (v version) admits(highest uint64, dir string) error {
 	if v.level <= highest {
 		return nil
 	}
-	return fmt.Errorf("%s belongs to a cluster at machine level %d, and this foxmq speaks up to %d; use a newer one", dir, v.level, highest)
+	return fmt.Errorf("%s belongs to a cluster at machine level %d, and this foxmq supports levels up to %d; use a newer one", dir, v.level, highest)
 }
 
 // CheckVersion returns the error that Open would return for a directory of a newer program. It changes nothing.

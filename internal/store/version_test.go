@@ -48,7 +48,7 @@ func TestDirectoriesOfLaterProgramsAreRefused(t *testing.T) {
 		{"foxmq data 2, level 7\n", "level 7"},
 		{"foxmq data 3\n", "format 3"},
 		{"foxmq data 2, level x\n", "format 2, level x"},
-		{"something else\n", "not of foxmq"},
+		{"something else\n", "not written by foxmq"},
 	} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "VERSION")

@@ -18,9 +18,9 @@ func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, wh
 	case w.denied == &unnamed && !v.May:
 		why = "claims and presence need a rule that begins with " + topic.ClaimPrefix + " or " + topic.PresencePrefix
 	case w.denied == &unnamed:
-		why = name(w.allowed.origin) + "; but some of it is withheld: no rule names it"
+		why = name(w.allowed.origin) + "; but some matching topics are withheld: no rule names them"
 	case v.Partly:
-		why = fmt.Sprintf("%s; but some of it is withheld: %s", name(w.allowed.origin), name(w.denied.origin))
+		why = fmt.Sprintf("%s; but some matching topics are withheld: %s", name(w.allowed.origin), name(w.denied.origin))
 	case v.May && w.allowed == nil:
 		why = "no rule names " + topic.ReceiptPrefix
 	case v.May:

@@ -16,7 +16,7 @@ import (
 // Reasons for a failed login.
 var (
 	ErrWrong = errors.New("wrong user name or password")
-	ErrBusy  = errors.New("too many logins wait for their turn")
+	ErrBusy  = errors.New("too many logins are waiting for a password check")
 )
 
 // authenticator checks passwords. A check is expensive on purpose, so only some of the processors run checks, and MQTT traffic continues

@@ -50,7 +50,7 @@ groups:
         expr: foxmq_node_peer_unresponsive == 1
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} finds that member {{ $labels.peer }} is connected but takes no part"
+          summary: "{{ $labels.instance }} finds that member {{ $labels.peer }} is connected but takes no part in consensus"
           description: The cluster survives one failure fewer. Check that member's disk, processor and log.
       - alert: FoxMQOrderStalled
         expr: changes(foxmq_node_applied_index[2m]) == 0 and min_over_time(foxmq_node_pool_transactions[2m]) > 0

@@ -163,7 +163,7 @@ func TestRefusedMessagesOutliveTheirBridge(t *testing.T) {
 	s.apply(`bridge = [{ name = "hook", out = [{ filter = "else" }], webhook.url = "http://%s" }]`, hook.addr)
 	s.fails("no rule", "refused", "resend", "hook", "--all")
 	s.apply("")
-	s.fails("its bridge is gone", "refused", "resend", "hook", all[0].ID)
+	s.fails("bridge was removed", "refused", "resend", "hook", all[0].ID)
 	s.fails("no such message", "refused", "resend", "hook", "1")
 	s.fails("either an ID or --all", "refused", "delete", "hook")
 	s.fails("id: want", "refused", "delete", "hook", "+")

@@ -28,7 +28,7 @@ func TestFoundedByTheOperatorsWord(t *testing.T) {
 	for i := range 3 {
 		c.WaitReady(i)
 	}
-	if out, err := found(t, c, 1); err == nil || !strings.Contains(out, "this node does not wait to found a cluster") {
+	if out, err := found(t, c, 1); err == nil || !strings.Contains(out, "this node is not waiting to found a cluster") {
 		t.Errorf("once more: %v, %s", err, out)
 	}
 	c.Restart(3)

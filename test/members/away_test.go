@@ -106,7 +106,7 @@ func TestRestoreAfterAChange(t *testing.T) {
 		node := []string{c.Dir(), "--data-dir", c.DataDir(i), "--secret-key-file", filepath.Join(c.Dir(), addressbook.KeyFile(i))}
 		foxmq("", append([]string{"check", "--allow-anonymous-login"}, node...)...)
 		foxmq("", "log", "verify", c.DataDir(i))
-		foxmq("the backup is not of list 2", append([]string{"restore", before}, node...)...)
+		foxmq("the backup was not made under member list 2", append([]string{"restore", before}, node...)...)
 		foxmq("restored in", append([]string{"restore", after}, node...)...)
 		c.Restart(i)
 	}

@@ -26,7 +26,7 @@ func (k keptStream) Erase(ctx context.Context, p history.MessageID) error {
 	}
 	outcome, err := k.Broker.Put(ctx, history.Erasure(p))
 	if err == nil && outcome != replica.Applied {
-		return errors.New("the limit on entries of the cluster is reached")
+		return errors.New("the cluster has reached its limit on stored entries, such as users and erasures")
 	}
 	return levelError(err)
 }

@@ -26,7 +26,7 @@ type DetailQuery struct {
 // ClientDetail is a client with its subscriptions, messages and will.
 type ClientDetail struct {
 	Client
-	SubscriptionList []Subscription `json:"subscriptions" jsonschema:"at most 1,000"`
+	SubscriptionList []Subscription `json:"subscriptions" jsonschema:"the client's subscriptions, at most 1,000"`
 	Queue            []Message      `json:"mqueue_messages" jsonschema:"the first 100 messages that wait to be sent"`
 	Flights          []Flight       `json:"inflight_messages" jsonschema:"at most 100 messages that the client has not acknowledged"`
 	Will             *Message       `json:"will,omitzero"`

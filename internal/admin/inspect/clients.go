@@ -26,7 +26,7 @@ type Client struct {
 	Queued         int       `json:"mqueue_len" jsonschema:"messages that wait to be sent"`
 
 	// The rest is zero unless the client is connected and its node has answered.
-	ConnectedAt   time.Time `json:"connected_at,omitzero" jsonschema:"absent unless the client is connected and its node has answered; the fields that follow are then zero too"`
+	ConnectedAt   time.Time `json:"connected_at,omitzero" jsonschema:"absent if the client is disconnected or its node did not answer; the fields that follow are then zero too"`
 	Username      string    `json:"username" jsonschema:"empty for an anonymous client"`
 	IPAddress     string    `json:"ip_address"`
 	Port          uint16    `json:"port"`

@@ -175,7 +175,7 @@ func (l *lister[Q, R]) scan(ctx context.Context, s source[Q, R], q *Q) (keys []k
 // read returns the rows that e selects from keys, and the stream's index at the time when the last row was read.
 func (l *lister[Q, R]) read(ctx context.Context, s source[Q, R], keys []key, e *excerpt) (rows []*R, index uint64, err error) {
 	if e.Skip < 0 || e.Take < 0 || e.Take > maxLimit || e.Skip > len(keys)-e.Take {
-		return nil, 0, errors.New("too many lists are asked for at a time; try again")
+		return nil, 0, errors.New("too many list requests are in progress; try again")
 	}
 	err = l.cluster.walk(ctx, func(m *replica.Machine, goOn func() bool) {
 		for _, k := range keys[e.Skip:][:e.Take] {

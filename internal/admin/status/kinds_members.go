@@ -27,10 +27,10 @@ var memberKinds = []kind{{
 	},
 }, {
 	name: "member_unresponsive", alert: "FoxMQPeerUnresponsive", severity: inspect.Warning, cluster: true,
-	title: "a member is connected but takes no part", remedy: "check its disk, processor and log",
+	title: "a member is connected but takes no part in consensus", remedy: "check its disk, processor and log",
 	find: func(l *check) {
 		for _, p := range l.Node.Peers {
-			l.report(p.Unresponsive, member(p.Member), "member %d is connected but does not keep up, so the others take its work", p.Member)
+			l.report(p.Unresponsive, member(p.Member), "member %d is connected but does not keep up, so the other members take over its work", p.Member)
 		}
 	},
 }, {

@@ -160,7 +160,7 @@ var clientKinds = []kind{{
 	find: func(l *check) {
 		used := l.use(limitQueued)
 		l.report(used >= nearLimit, "", "--%s is %d %% used", limitQueued, used)
-		l.reportGrowth("messages", l.Broker.QueueTotalFull, 0, "messages found no room at --"+limitQueued)
+		l.reportGrowth("messages", l.Broker.QueueTotalFull, 0, "messages were not queued because of --"+limitQueued)
 	},
 }, {
 	name: "slow_readers", alert: "FoxMQSlowReaders", severity: inspect.Warning,

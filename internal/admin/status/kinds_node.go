@@ -70,7 +70,7 @@ var nodeKinds = []kind{{
 	find: func(l *check) {
 		reached, needed := l.Node.Connected+1, event.Members(l.Node.Members).Quorum()
 		l.report(l.Reason == reasonNoQuorum || l.Node.Withdrawn != "" && reached < needed, "",
-			"the node reaches %d of %d members, itself included, and ordering takes %d, so publishes wait", reached, l.Node.Members, needed)
+			"the node reaches %d of %d members, itself included, and ordering needs %d, so publishes wait", reached, l.Node.Members, needed)
 	},
 }, {
 	name: "withdrawn", alert: "FoxMQNodeWithdrawn", severity: inspect.Critical,

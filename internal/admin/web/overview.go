@@ -86,7 +86,7 @@ func (c *cluster) verdict(problems []inspect.Problem) verdict {
 	case len(c.Nodes) == 1:
 		return verdict{"good", "All is well", "This node runs alone: no other takes over if it fails."}
 	case len(c.Nodes) == c.Quorum:
-		return verdict{"good", "All is well", "All nodes are ready, and ordering takes all of them."}
+		return verdict{"good", "All is well", "All nodes are ready, but ordering stops if any one of them fails."}
 	}
 	return verdict{"good", "All is well", fmt.Sprintf("All nodes are ready. Ordering survives the loss of %s.", plural(len(c.Nodes)-c.Quorum, "node"))}
 }

@@ -40,7 +40,7 @@ func (p *Plan) checkReturn(back *Plan) error {
 	for _, out := range p.Out {
 		for _, in := range back.In {
 			if overlap(out.template.pattern(out.Filter), in.filter()) {
-				return fmt.Errorf("%q would come back as %q of %s, and nothing marks it; give the in and out rules different prefixes with `to`",
+				return fmt.Errorf("%q would come back as %q of %s, and could not be recognized as a loop; give the in and out rules different prefixes with `to`",
 					out.Filter, in.From, back.Name)
 			}
 		}

@@ -233,7 +233,7 @@ func (m *Mapping) check(filter string, fields ...string) (err error) {
 	case m.QoS != nil && (*m.QoS < 0 || *m.QoS > 2):
 		return errors.New("qos: want 0, 1 or 2")
 	case m.MaxQoS != nil && (*m.MaxQoS < 0 || *m.MaxQoS > 2 || m.QoS != nil):
-		return errors.New("max-qos: want 0, 1 or 2, and no qos beside it")
+		return errors.New("max-qos: want 0, 1 or 2, and no qos in the same rule")
 	case m.Retain != nil && *m.Retain:
 		return errors.New("retain: want false, which clears the flag; without the key a message keeps its own")
 	}
@@ -245,7 +245,7 @@ func (m *Mapping) check(filter string, fields ...string) (err error) {
 
 // remedies add advice to the TOML decoder's errors for common mistakes.
 var remedies = []struct{ mistake, remedy string }{
-	{`\.(password|secret|secret-headers.*)" cannot`, `secrets stay on the nodes: write { file = "NAME" } or { variable = "BRIDGE_NAME" }`},
+	{`\.(password|secret|secret-headers.*)" cannot`, `a secret must not be written in this file: write { file = "NAME" } or { variable = "BRIDGE_NAME" }`},
 	{`\.(brokers|events)" cannot`, `write a list: ["…"]`},
 	{`\.version" cannot`, `write "5" or "3.1.1", with the quotes`},
 	{`\.out" cannot`, `write rules such as [{ filter = "sensors/#" }]`},

@@ -47,7 +47,7 @@ type readBuffer struct {
 }
 
 // errNothingYet is returned by a non-blocking read when there is no input.
-var errNothingYet = errors.New("nothing has come yet")
+var errNothingYet = errors.New("no input is available yet")
 
 // rawSocket returns direct access to the socket of a connection, or nil if the connection is not a plain socket or
 // the system does not support it.

@@ -10,7 +10,7 @@ var (
 	// ErrUnknownID means that the packet identifier is not in use. If the packet is answered, the reason code is 0x92.
 	ErrUnknownID = errors.New("packet identifier not found")
 	// ErrWrongAck means that the acknowledgement does not match the message's QoS. That is a protocol error (0x82).
-	ErrWrongAck = errors.New("acknowledgement does not fit the message")
+	ErrWrongAck = errors.New("acknowledgement does not match the message's QoS")
 )
 
 // progress is the state of a message to the client.

@@ -97,7 +97,7 @@ type subscriber struct {
 func (s *subscriber) take(p *mqtt.Publish) {
 	h, ok := parseHeader(p.Payload)
 	if !ok || h.publisher >= len(s.next) {
-		s.run.fail("a message that nobody published")
+		s.run.fail("received a message that the benchmark did not publish")
 		return
 	}
 	next := &s.next[h.publisher]

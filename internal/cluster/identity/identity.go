@@ -70,7 +70,7 @@ func Load(cfg *Config) (*Identity, error) {
 		return nil, refuse("if this node was removed, "+HowToReturn, "%s: the key from %s is not in list %d", path, source, book.Later.List)
 	} else if !ok {
 		return nil, refuse("each key_N.pem belongs to the address book that was written with it",
-			"%s: the key from %s is not in it", path, source)
+			"%s: this address book does not list the key from %s", path, source)
 	}
 	id.Key = key
 	if cfg.SecretKey == "" {

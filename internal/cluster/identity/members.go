@@ -162,7 +162,7 @@ const erased = "# This node was removed from its cluster, and has erased its key
 // of their removal. A key file that now contains a different key is not changed.
 func (id *Identity) EraseKey() (err error) {
 	if id.keyFile == "" {
-		return errors.New("the key is in no file")
+		return errors.New("the key was not read from a file")
 	}
 	for _, path := range []string{id.keyFile, aloneFile(id.DataDir, aloneKey)} {
 		if key, loadErr := addressbook.LoadKey(path); loadErr == nil && key.Equal(id.Key) {

@@ -30,7 +30,7 @@ const (
 )
 
 // ErrUnsupported means that the cluster has risen to a machine level that this program does not support.
-var ErrUnsupported = errors.New("the cluster is at a higher machine level than this foxmq speaks; use a newer one")
+var ErrUnsupported = errors.New("the cluster is at a higher machine level than this foxmq supports; use a newer one")
 
 // Lifetime is how long a signed promise is valid, in ns of consensus time.
 const Lifetime = int64(time.Minute)

@@ -10,11 +10,11 @@ import (
 
 // Status describes the present list of members and the proposals for the next one.
 type Status struct {
-	Number      uint64     `json:"number" jsonschema:"of the present list; the founding one is 1"`
-	ID          string     `json:"id,omitempty" jsonschema:"the start of its hash, unless it is the founding one"`
-	Members     []int      `json:"members" jsonschema:"their numbers"`
-	NotSwitched []int      `json:"not_switched,omitempty" jsonschema:"members that have not told this node that they have the state of this list"`
-	Proposals   []Proposal `json:"proposals,omitempty" jsonschema:"the lists that members have approved"`
+	Number      uint64     `json:"number" jsonschema:"the number of the current list of members; the first list is 1"`
+	ID          string     `json:"id,omitempty" jsonschema:"the first digits of the list's hash; absent for the first list"`
+	Members     []int      `json:"members" jsonschema:"the numbers of the list's members"`
+	NotSwitched []int      `json:"not_switched,omitempty" jsonschema:"members that are not yet known to have switched to this list"`
+	Proposals   []Proposal `json:"proposals,omitempty" jsonschema:"the proposed next lists that members have approved"`
 
 	// These numbers are for metrics. Behind counts the members in NotSwitched. The other two describe the proposal with the most approvals:
 	// Approvals counts its approvals, and Learning counts its joining members that are still catching up.
@@ -23,14 +23,14 @@ type Status struct {
 
 // Proposal describes a proposed list and what it waits for.
 type Proposal struct {
-	ID         string `json:"id" jsonschema:"the start of the list's hash"`
-	Members    []int  `json:"members" jsonschema:"their numbers"`
-	Leaving    []int  `json:"leaving,omitempty" jsonschema:"present members that are removed or replaced"`
-	Approved   []int  `json:"approved,omitempty" jsonschema:"present members whose operators have approved"`
-	Ready      []int  `json:"ready,omitempty" jsonschema:"newcomers that have caught up"`
-	CatchingUp []int  `json:"catching_up,omitempty" jsonschema:"newcomers that have not, or do not run"`
-	Decided    bool   `json:"decided,omitempty" jsonschema:"the members are about to switch to it"`
-	WaitsFor   string `json:"waits_for" jsonschema:"what has to happen before it is in force, in words"`
+	ID         string `json:"id" jsonschema:"the first digits of the list's hash"`
+	Members    []int  `json:"members" jsonschema:"the numbers of the list's members"`
+	Leaving    []int  `json:"leaving,omitempty" jsonschema:"current members that this list removes or replaces"`
+	Approved   []int  `json:"approved,omitempty" jsonschema:"current members whose operators have approved this list"`
+	Ready      []int  `json:"ready,omitempty" jsonschema:"new members that have caught up"`
+	CatchingUp []int  `json:"catching_up,omitempty" jsonschema:"new members that have not caught up, or are not running"`
+	Decided    bool   `json:"decided,omitempty" jsonschema:"the list is decided, and the members are about to switch to it"`
+	WaitsFor   string `json:"waits_for" jsonschema:"a description of what must happen before the list takes effect"`
 }
 
 // Status describes the poll. The argument notSwitched holds the slots (indexes in the present list) of the members that have not yet

@@ -135,9 +135,9 @@ func (e *Event) check() error {
 	case e.Creator < 0 || e.Creator >= MaxMembers:
 		return malformed("creator out of range")
 	case e.Seq == 0:
-		return malformed("sequence number 0")
+		return malformed("sequence number must not be 0")
 	case e.BirthRound == 0:
-		return malformed("birth round 0")
+		return malformed("birth round must not be 0")
 	case e.Time < 0:
 		return malformed("time before 1970")
 	case len(e.Payload) > MaxPayload:

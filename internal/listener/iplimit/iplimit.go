@@ -8,7 +8,7 @@
 //
 // # Concurrency
 //
-// All methods may be called from any goroutine. One lock guards everything, and is not held during I/O.
+// All methods may be called from any goroutine. One lock guards everything. The only I/O under it is logging a ban, at most once a second.
 package iplimit
 
 import (

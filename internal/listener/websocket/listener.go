@@ -186,7 +186,7 @@ func (l *Listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // answerPlain answers a request that is not for a WebSocket.
 func answerPlain(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		http.Error(w, "only GET", http.StatusMethodNotAllowed)
+		http.Error(w, "only GET and HEAD are allowed", http.StatusMethodNotAllowed)
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

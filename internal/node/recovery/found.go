@@ -13,7 +13,7 @@ import (
 // Reasons to refuse an operator's command to go on without missing members.
 var (
 	// ErrNotFounding means that the node waits for nobody.
-	ErrNotFounding = errors.New("this node does not wait to found a cluster")
+	ErrNotFounding = errors.New("this node is not waiting to found a cluster")
 
 	errAllHere     = errors.New("no member is missing: the members will continue by themselves; if one does not catch up, stop it")
 	errNoReportYet = errors.New("a connected member has not reported yet whether it has data; try again in a moment")

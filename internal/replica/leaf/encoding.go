@@ -134,7 +134,7 @@ func (d *decoder) item(it *Item) {
 	}
 	it.Kind, it.QoS, it.Retain, it.HasExpiry = Kind(flags&kindMask), flags>>qosShift&3, flags&flagRetain != 0, flags&flagExpiry != 0
 	if it.Kind != Message || it.QoS == 3 {
-		d.Fail("flags")
+		d.Fail("invalid message flags")
 	}
 	it.Number, it.Topic = uint32(d.AtMost(math.MaxUint32)), d.text(topic)
 	if it.HasExpiry {

@@ -48,9 +48,9 @@ const (
 // Total is a node's count of the messages that were dropped for one reason since the node started.
 type Total struct {
 	Reason string    `json:"reason"`
-	Count  uint64    `json:"count" jsonschema:"messages of all owners, listed or not"`
+	Count  uint64    `json:"count" jsonschema:"how many messages were dropped, including those of owners that are not listed"`
 	Last   time.Time `json:"last,omitzero" jsonschema:"when the last one was dropped"`
-	Owners []Tally   `json:"owners,omitzero" jsonschema:"the latest owners, the last one first"`
+	Owners []Tally   `json:"owners,omitzero" jsonschema:"the queues, clients and others that have lost messages most recently, the latest first"`
 }
 
 // Tally is one owner's part of a Total. A Total lists only the latest MaxOwners owners; an owner that drops out loses its count.

@@ -28,7 +28,7 @@ import (
 )
 
 // ErrPower is wrapped by every error between a power loss and Restart.
-var ErrPower = errors.New("the power is gone")
+var ErrPower = errors.New("simulated power failure")
 
 // Kind is the kind of an operation.
 type Kind int

@@ -18,8 +18,8 @@ type Directory interface {
 	Rights(ctx context.Context, l *Login) (*Grant, error)
 }
 
-// Explain answers a question using the first source that knows the user, and names the deciding rule. The error is ErrUnknown if no source
-// knows the user. The sources are tried in the same order as in Authenticate.
+// Explain reports whether a user may publish or subscribe as q describes, and names the deciding rule. It asks the sources in the same
+// order as Authenticate, and uses the first one that knows the user. The error is ErrUnknown if no source knows the user.
 func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *users.Question) (may bool, why string, err error) {
 	l := &Login{User: q.User, ClientID: q.Client, Cluster: cluster}
 	list := s.all()
@@ -33,7 +33,7 @@ func (s *Sources) Explain(ctx context.Context, cluster *replicated.Store, q *use
 		}
 		source, ok := m.source.(Directory)
 		if !ok {
-			return false, "", fmt.Errorf("source %q tells what a user may do only when the user logs in", m.name)
+			return false, "", fmt.Errorf("source %q reports a user's permissions only during a login", m.name)
 		}
 		g, err := m.request(ctx, l, source.Rights)
 		switch {

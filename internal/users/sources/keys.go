@@ -147,7 +147,7 @@ func (n number) coordinate(curve elliptic.Curve) []byte {
 	return append(make([]byte, max(0, (curve.Params().BitSize+7)/8-len(digits))), digits...)
 }
 
-var errOtherUse = errors.New("not for signatures")
+var errOtherUse = errors.New("the key is not meant for signatures")
 
 func parseKey(data []byte) (key, error) {
 	var j struct {
@@ -183,7 +183,7 @@ func parseKey(data []byte) (key, error) {
 	k, err := newKey(public)
 	if k.id = j.ID; err == nil && j.Algorithm != "" {
 		if !slices.Contains(k.algorithms, j.Algorithm) {
-			return key{}, errors.New("the algorithm does not go with the key")
+			return key{}, errors.New("the algorithm does not match the type of the key")
 		}
 		k.algorithms = []string{j.Algorithm}
 	}

@@ -139,7 +139,7 @@ func (r *redisDatabase) rights(ctx context.Context, l *Login) ([]fields, error) 
 	for _, topic := range slices.Sorted(maps.Keys(found)) {
 		right, err := r.right(found[topic])
 		if err != nil {
-			return nil, badEntry{fmt.Errorf("right to %q: %w", topic, err)}
+			return nil, badEntry{fmt.Errorf("rule for %q: %w", topic, err)}
 		}
 		right["topic"] = topic
 		all = append(all, right)

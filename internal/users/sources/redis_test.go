@@ -90,7 +90,7 @@ func TestRedis(t *testing.T) {
 	}
 
 	s := open(emqx)
-	if _, err := login(s, "carol"); err == nil || err.Error() != `right to "a": action is neither publish, subscribe nor all` || s.Status()[0].Failing {
+	if _, err := login(s, "carol"); err == nil || err.Error() != `rule for "a": action is neither publish, subscribe nor all` || s.Status()[0].Failing {
 		t.Errorf("a right that is not understood gives %v, %+v", err, s.Status())
 	}
 	for _, step := range []struct {

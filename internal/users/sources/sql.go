@@ -217,7 +217,7 @@ func (q *query) run(ctx context.Context, conn *sql.Conn, l *Login) (all []fields
 func (q *query) check(columns []string) error {
 	for i := range columns {
 		if columns[i] = strings.ToLower(columns[i]); !slices.Contains(q.columns, columns[i]) {
-			return fmt.Errorf("the result has a column %s; there may be %s", columns[i], strings.Join(q.columns, ", "))
+			return fmt.Errorf("the result has a column %s; the allowed columns are %s", columns[i], strings.Join(q.columns, ", "))
 		}
 	}
 	if !slices.Contains(columns, q.columns[0]) {

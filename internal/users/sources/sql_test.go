@@ -115,7 +115,7 @@ func testSQL(t *testing.T, server *databases.Server, d *sqlTest) {
 		{"username = 'nobody'\n" + emqx, "source: server: "},
 		{"database = 'none'\n" + emqx, "source: server: "},
 		{"user-query = 'SELECT hash FROM none WHERE hash <> ${username}'", ":4: source: user-query: "},
-		{"user-query = 'SELECT hash FROM people WHERE hash <> ${username}'", ":4: source: user-query: the result has a column hash; there may be password_hash,"},
+		{"user-query = 'SELECT hash FROM people WHERE hash <> ${username}'", ":4: source: user-query: the result has a column hash; the allowed columns are password_hash,"},
 		{"user-query = 'SELECT hash AS salt FROM people WHERE hash <> ${username}'", ":4: source: user-query: the result has no column password_hash"},
 		{"timeout = '100ms'\nuser-query = 'SELECT " + d.sleep + " AS password_hash FROM people WHERE ${username} = ${username}'", "no answer within 100ms"},
 	} {

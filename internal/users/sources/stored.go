@@ -124,7 +124,7 @@ func (g *Grant) addStored(rights []fields, who *subject) error {
 	}
 	for _, r := range rights {
 		if err := add(r, who); err != nil {
-			return badEntry{fmt.Errorf("right to %q: %w", r["topic"], err)}
+			return badEntry{fmt.Errorf("rule for %q: %w", r["topic"], err)}
 		}
 	}
 	return nil
@@ -137,7 +137,7 @@ func (g *Grant) addAccess(r fields, who *subject) error {
 		return errors.New("access is not a number from 0 to 3")
 	}
 	if r["permission"] != "" && r["permission"] != "allow" || r["action"]+r["qos"]+r["retain"] != "" {
-		return errors.New("access does not go with permission, action, qos or retain")
+		return errors.New("access cannot be combined with permission, action, qos or retain")
 	}
 	return cmp.Or(
 		g.add(users.Rule{Allow: access&1 != 0, Subscribe: true, Filter: r["topic"]}, who),

@@ -89,14 +89,14 @@ func TestRightsInDatabases(t *testing.T) {
 			"",
 		},
 		{[]fields{{"topic": "$share/g/a", "permission": "allow", "action": "sub"}}, nil, ""},
-		{[]fields{{"topic": "a/${site}", "permission": "deny", "action": "pub"}}, nil, `right to "a/${site}": unknown placeholder ${site}`},
-		{[]fields{{"topic": "a/${site}", "access": "0"}}, nil, `right to "a/${site}": unknown placeholder ${site}`},
-		{[]fields{{"topic": "a", "access": "3", "permission": "deny"}}, nil, `right to "a": access does not go with permission, action, qos or retain`},
-		{[]fields{{"topic": "a", "access": "4"}}, nil, `right to "a": access is not a number from 0 to 3`},
-		{[]fields{{"topic": "a", "permission": "allow"}}, nil, `right to "a": it has no action`},
-		{[]fields{{"topic": "a", "permission": "allow", "action": "all", "qos": "x"}}, nil, `right to "a": qos is not a list such as 0,1`},
-		{[]fields{{"topic": "a", "permission": "allow", "action": "all", "retain": "x"}}, nil, `right to "a": retain is neither 0 nor 1`},
-		{[]fields{{"topic": "a"}}, nil, `right to "a": it has no action`},
+		{[]fields{{"topic": "a/${site}", "permission": "deny", "action": "pub"}}, nil, `rule for "a/${site}": unknown placeholder ${site}`},
+		{[]fields{{"topic": "a/${site}", "access": "0"}}, nil, `rule for "a/${site}": unknown placeholder ${site}`},
+		{[]fields{{"topic": "a", "access": "3", "permission": "deny"}}, nil, `rule for "a": access cannot be combined with permission, action, qos or retain`},
+		{[]fields{{"topic": "a", "access": "4"}}, nil, `rule for "a": access is not a number from 0 to 3`},
+		{[]fields{{"topic": "a", "permission": "allow"}}, nil, `rule for "a": it has no action`},
+		{[]fields{{"topic": "a", "permission": "allow", "action": "all", "qos": "x"}}, nil, `rule for "a": qos is not a list such as 0,1`},
+		{[]fields{{"topic": "a", "permission": "allow", "action": "all", "retain": "x"}}, nil, `rule for "a": retain is neither 0 nor 1`},
+		{[]fields{{"topic": "a"}}, nil, `rule for "a": it has no action`},
 	} {
 		var g Grant
 		err := g.addStored(test.rights, &subject{Login: alice("")})

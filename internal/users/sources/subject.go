@@ -26,7 +26,7 @@ type subject struct {
 // defaultZone is the zone that EMQX gives a client unless it is configured otherwise.
 const defaultZone = "default"
 
-var errNoValue = errors.New("has no value that is one topic level")
+var errNoValue = errors.New("has no value that can be used as one topic level")
 
 // fill replaces EMQX's placeholders in a filter. Those for the user name and the client id become %u and %c. The error is errNoValue if a
 // placeholder is known but has no usable value for this client.

@@ -123,7 +123,7 @@ func (r *ChunkReader) next() error {
 func (r *ChunkReader) end() error {
 	n, err := io.ReadFull(r.from, r.chunk[:1])
 	if n > 0 {
-		return r.damage("bytes behind the end")
+		return r.damage("extra bytes after the end")
 	}
 	return err
 }
