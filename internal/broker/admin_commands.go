@@ -45,11 +45,15 @@ var (
 // Disconnect closes a client's connection, on any node, with reason code 0x98. It returns when this node has applied the command.
 // If ctx ends first, the client may still be disconnected.
 func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
+	return b.dismiss(ctx, &replica.Disconnect{ClientID: clientID})
+}
+
+func (b *Broker) dismiss(ctx context.Context, cmd *replica.Disconnect) error {
 	if err := b.requireLevel(level.Queues); err != nil {
 		return err
 	}
-	d, err := b.command(ctx, &replica.Disconnect{ClientID: clientID})
-	if err == nil && d.outcome != replica.Applied {
+	outcomes, err := b.Order(ctx, fair.Key{}, cmd)
+	if err == nil && outcomes[0] != replica.Applied {
 		return ErrNotConnected
 	}
 	return err
@@ -57,6 +61,9 @@ func (b *Broker) Disconnect(ctx context.Context, clientID string) error {
 
 // EndSession disconnects a client if it is connected, and deletes its session.
 func (b *Broker) EndSession(ctx context.Context, clientID string) error {
+	if b.hasShares() {
+		return b.dismiss(ctx, &replica.Disconnect{ClientID: clientID, EndSession: true})
+	}
 	absent := b.Disconnect(ctx, clientID) // once Disconnect returns, this node has applied all earlier commands
 	if absent != nil && !errors.Is(absent, ErrNotConnected) {
 		return absent
@@ -68,7 +75,7 @@ func (b *Broker) EndSession(ctx context.Context, clientID string) error {
 	// End the session as its client would: connect with a clean start, then disconnect. Once the Connect command is submitted, the End
 	// command must follow even if ctx ends, or the connection would stay open in the state machine.
 	number := b.numbers.Add(1)
-	start := &replica.Connect{Connection: number, ClientID: clientID, Clean: true, Operator: b.hasShares()}
+	start := &replica.Connect{Connection: number, ClientID: clientID, Clean: true}
 	err := b.config.Stream.Submit(ctx, fair.Key{}, start, replica.Token{})
 	if err != nil {
 		return err

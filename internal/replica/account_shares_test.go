@@ -742,7 +742,7 @@ func TestABoundClientIDStaysWithItsUser(t *testing.T) {
 		t.Fatalf("the session's own user gets %+v", bob.session)
 	}
 	w.do(quotaOf("", replica.PoolConnections, 0))
-	w.enter("", replica.Connect{ClientID: "truck", Clean: true, Operator: true}).leave()
+	w.do(&replica.Disconnect{ClientID: "truck", EndSession: true})
 	if !w.enter("eve", login).admitted {
 		t.Error("the id is still bound after an operator has ended the session")
 	}

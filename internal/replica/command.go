@@ -42,7 +42,6 @@ type Connect struct {
 	ClientID   string   // never empty; the broker assigns one if the client did not
 	User       string   // the name with which the client logged in; only from level.Queues on
 	Bound      bool     // the CONNECT is Refused if another user has a session with the client ID; only from level.Shares on
-	Operator   bool     // an operator sends this CONNECT to end a session, so no share or quota applies; only from level.Shares on
 	Clean      bool     // discard an existing session of the client ID [MQTT-3.1.2-4]
 	Expiry     uint32   // session expiry interval in seconds, as granted
 	Will       *Message // nil without a will; its expiry counts from its publication

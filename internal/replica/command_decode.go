@@ -148,8 +148,7 @@ func (d *decoder) connect() *Connect {
 	c := &Connect{Connection: d.connection()}
 	flags := d.flags(connectEnd)
 	c.Clean = flags&connectClean != 0
-	c.Bound, c.Operator = flags&connectBound != 0, flags&connectOperator != 0
-	if (c.Bound || c.Operator) && d.level < level.Shares {
+	if c.Bound = flags&connectBound != 0; c.Bound && d.level < level.Shares {
 		d.Fail("unknown flags")
 	}
 	id := d.Block(math.MaxUint16)

@@ -45,6 +45,7 @@ var commands = []replica.Command{
 	&replica.Ban{Target: target(replica.BanAddress, "192.0.2.7"), Seconds: 3600},
 	&replica.Unban{Target: target(replica.BanAddress, "2001:db8::/32")},
 	&replica.Disconnect{ClientID: "device"},
+	&replica.Disconnect{ClientID: "device", EndSession: true},
 	&replica.Replay{Connection: 3, Index: 1 << 40},
 	&replica.Put{Key: "user/ключ", Value: []byte("a value"), If: replica.Always},
 	&replica.Put{Key: "user/" + strings.Repeat("a", replica.MaxEntryKey-5), Value: make([]byte, replica.MaxEntryValue)},

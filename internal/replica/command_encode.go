@@ -54,7 +54,6 @@ const (
 	connectWill
 	connectUser
 	connectBound
-	connectOperator
 	connectEnd
 )
 
@@ -103,8 +102,7 @@ func (p *Publish) Append(dst []byte) []byte {
 // Append implements Command.
 func (c *Connect) Append(dst []byte) []byte {
 	dst = appendHead(c.WillInstructions.appendPrefix(dst), kindConnect, c.Connection)
-	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser)|
-		bit(c.Bound, connectBound)|bit(c.Operator, connectOperator))
+	dst = append(dst, bit(c.Clean, connectClean)|bit(c.Will != nil, connectWill)|bit(c.User != "", connectUser)|bit(c.Bound, connectBound))
 	dst = appendUser(appendString(dst, c.ClientID), c.User)
 	dst = binary.AppendUvarint(dst, uint64(c.Expiry))
 	if c.Will == nil {

@@ -57,7 +57,7 @@ func (o *oracle) queued() (n int) {
 // mayConnect checks the quotas for a CONNECT that takes the place of old, which may be nil.
 func (o *oracle) mayConnect(c *replica.Connect, old *oracleSession, lasting bool) bool {
 	own := old != nil && old.user == c.User
-	return c.Operator || (own && old.connected || o.mayHave(c.User, replica.PoolConnections, 1, 0)) &&
+	return (own && old.connected || o.mayHave(c.User, replica.PoolConnections, 1, 0)) &&
 		(!lasting || own && old.lasting || o.mayHave(c.User, replica.PoolSessions, 1, 0))
 }
 
@@ -95,5 +95,5 @@ func drawQuota(t *rapid.T) replica.Command {
 // drawLogin adds what a CONNECT has from level 7 on.
 func drawLogin(t *rapid.T, c *replica.Connect) {
 	c.User = rapid.SampledFrom(oracleUsers).Draw(t, "user")
-	c.Bound, c.Operator = rapid.IntRange(0, 3).Draw(t, "bound") == 3, rapid.IntRange(0, 9).Draw(t, "operator") == 9
+	c.Bound = rapid.IntRange(0, 3).Draw(t, "bound") == 3
 }

@@ -298,15 +298,22 @@ func (o *oracle) leave(s *oracleSession, how string) {
 }
 
 func (o *oracle) disconnect(c *replica.Disconnect) (outcome string) {
-	if o.level < level.Queues {
+	if o.level < level.Queues || c.EndSession && o.level < level.Shares {
 		return "invalid"
 	}
 	for _, s := range o.sessions {
-		if s.client == c.ClientID && s.connected {
-			o.leave(s, "dismissed")
-			o.linger(s, true)
-			return "applied"
+		if s.client != c.ClientID || !s.connected && !c.EndSession {
+			continue
 		}
+		if s.connected {
+			o.leave(s, "dismissed")
+		}
+		if c.EndSession {
+			o.finish(s)
+		} else {
+			o.linger(s, true)
+		}
+		return "applied"
 	}
 	return "unknown"
 }

@@ -97,7 +97,8 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 			Connection: conn, PublishWill: true, HasUnsent: true, Unsent: oneOf(x, append(c.numbers, 0)...), Failed: x.risen() && x.oneIn(2),
 		}
 	case n < 2:
-		return oneOf[replica.Command](x, &replica.Disconnect{ClientID: id}, &replica.RemoveQueue{Name: oneOf(x, "a", "a.dead")})
+		dismiss := &replica.Disconnect{ClientID: id, EndSession: x.m.Level() >= level.Shares && x.oneIn(2)}
+		return oneOf[replica.Command](x, dismiss, &replica.RemoveQueue{Name: oneOf(x, "a", "a.dead")})
 	case n < 3 && x.m.Level() >= level.Shares:
 		return &replica.SetQueue{
 			Name: "b", Filter: "t/+", Settings: replica.QueueSettings{Messages: 4}, AtLimit: oneOf(x, replica.DropNew, replica.RefuseNew),

@@ -100,7 +100,8 @@ func drawCommand(t *rapid.T, connection uint64, s *oracleSession, at int) replic
 	}
 	switch rapid.IntRange(0, 11).Draw(t, "kind") {
 	case 11:
-		return &replica.Disconnect{ClientID: rapid.SampledFrom([]string{"alice", "bob", "nobody"}).Draw(t, "whom")}
+		whom := rapid.SampledFrom([]string{"alice", "bob", "nobody"}).Draw(t, "whom")
+		return &replica.Disconnect{ClientID: whom, EndSession: rapid.IntRange(0, 2).Draw(t, "end") == 2}
 	case 0, 1:
 		return drawSubscribe(t, connection, s, at)
 	case 2:

@@ -72,7 +72,7 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 	defer m.accounts.unpin(a)
 	present := !c.Clean && m.Stored(c.ClientID) && m.allows(m.exceedsResume(a, old))
 	if !m.roomForConnection(old, res.Node) || c.Expiry > 0 && !present && !m.roomForSession(old) || !m.roomForWill(old, c) ||
-		!c.Operator && !m.allows(m.exceedsConnect(a, c, res.Node, old, present || c.Expiry > 0)) {
+		!m.allows(m.exceedsConnect(a, c, res.Node, old, present || c.Expiry > 0)) {
 		m.counts.ConnectsRefused++
 		return Full
 	}

@@ -156,13 +156,18 @@ func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, 
 // client is not connected. The client may connect again, unless it is banned.
 type Disconnect struct {
 	ClientID string
+	// EndSession also deletes the client's session, even if the client is not connected. It exists from level.Shares on.
+	EndSession bool
 }
 
 func (*Disconnect) connection() uint64 { return 0 }
 
 // Append implements Command.
 func (c *Disconnect) Append(dst []byte) []byte {
-	return appendString(append(dst, kindDisconnect), c.ClientID)
+	if dst = appendString(append(dst, kindDisconnect), c.ClientID); c.EndSession {
+		return append(dst, 1)
+	}
+	return dst
 }
 
 func (d *decoder) disconnect() *Disconnect {
@@ -171,16 +176,25 @@ func (d *decoder) disconnect() *Disconnect {
 	if !validClientID(id) {
 		d.Fail("client id")
 	}
-	return &Disconnect{ClientID: string(id)}
+	c := &Disconnect{ClientID: string(id), EndSession: len(d.Rest) > 0 && d.level >= level.Shares}
+	if c.EndSession && d.Byte() != 1 {
+		d.Fail("unknown flags")
+	}
+	return c
 }
 
-// dismiss ends the client's connection as if its node had died: the will is published, and a persistent session is kept.
+// dismiss ends the client's connection as if its node had died, so the will is published.
 func (m *Machine) dismiss(c *Disconnect, res *Result) Outcome {
 	s := m.sessions.byClient[c.ClientID]
-	if s == nil || !s.connected {
+	if s == nil || !s.connected && !c.EndSession {
 		return Unknown
 	}
-	m.endConnection(s, Dismissed, res)
+	if s.connected {
+		m.endConnection(s, Dismissed, res)
+	}
+	if c.EndSession {
+		s.expiry = 0
+	}
 	m.afterDisconnect(s, true, res)
 	return Applied
 }
