@@ -112,7 +112,9 @@ func (c *client) leaveGroups() {
 	var denied []string
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 		denied = slices.DeleteFunc(m.Shares(c.id), c.mayShare)
-		c.recheckClaims()
+		for name := range c.claims() {
+			c.recheckClaim(name)
+		}
 	})
 	c.unsubscribe(denied)
 }

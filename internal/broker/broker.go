@@ -66,7 +66,7 @@ func New(config Config) (*Broker, error) {
 	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
 	b.calls = hookcall.NewWatcher(config.Readers)
 	b.queued.limit, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*sharedBody{}
-	b.proof.wanted, b.proof.untold = pace.NewSignal(), map[*client]struct{}{}
+	b.proof.wanted, b.proof.untold = pace.NewSignal(), map[*claim]*client{}
 	b.limits.Store(&b.config)
 	b.shares = quota.NewLedger(b.poolState)
 	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)

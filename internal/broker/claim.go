@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -16,8 +17,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// The state machine keeps the lines for claims. The broker checks a client's request, tells the client where it stands, and reports how its
-// connection has ended.
+// The state machine keeps the lines for claims. The broker checks a client's request, tells the client whether it waits or holds, and
+// reports how its connection has ended.
 
 // programLease is the lease of an embedding program's client that has no keep alive. Such a client notices at once that it is closed.
 const programLease = 2 * time.Second
@@ -38,6 +39,7 @@ type ClaimNotice struct {
 
 // claim is a client's place in the line for a name. The apply goroutine owns it.
 type claim struct {
+	name  string
 	id    uint32      // subscription identifier; 0 is none
 	token uint64      // 0 while the client waits
 	told  bool        // the client has been told that it holds the name
@@ -48,7 +50,8 @@ type claim struct {
 type claiming struct {
 	byName     map[string]*claim // owned by the apply goroutine
 	held       atomic.Int32      // the number of names that the client has been told that it holds
-	byClient   atomic.Bool       // the client has ended the connection
+	ending     sync.Once         // sets byClient
+	byClient   bool              // the client has ended the connection
 	lastActive int64             // when the writer last had work, apart from the final packet; guarded by outbox.mu
 }
 
@@ -60,7 +63,7 @@ func (c *client) claims() map[string]*claim {
 	return nil
 }
 
-// claims reports whether the filter is that of a claim, and the state machine's level supports those.
+// claims reports whether the filter asks for a claim, and the state machine's level supports those.
 func (q *request) claims(filter string) bool {
 	return strings.HasPrefix(filter, topic.ClaimPrefix) && q.client.broker.hasShares()
 }
@@ -68,27 +71,21 @@ func (q *request) claims(filter string) bool {
 // wantClaims checks the claims in a SUBSCRIBE, and sets q.lease if any is left. It may refuse subscriptions that were granted so far.
 func (q *request) wantClaims(p *mqtt.Subscribe) {
 	c := q.client
-	var lease replica.Lease
-	var err error
+	if !slices.ContainsFunc(p.Subscriptions, func(s mqtt.Subscription) bool { return q.claims(s.Filter) }) {
+		return
+	}
+	lease, err := c.readLease(p)
 	for i, s := range p.Subscriptions {
-		if q.codes[i].Failed() || !q.claims(s.Filter) {
-			continue
-		}
-		if lease.Length == 0 && err == nil {
-			lease, err = c.readLease(p)
-		}
 		switch {
+		case q.codes[i].Failed() || !q.claims(s.Filter):
 		case !replica.ValidClaimName(s.Filter[len(topic.ClaimPrefix):]):
 			q.codes[i] = q.refusal(mqtt.TopicFilterInvalid, errClaimName)
 		case err != nil:
 			q.refuse(i, err)
-		default:
-			q.lease = new(lease)
+		case q.lease == nil:
+			q.lease, q.began = &lease, time.Now()
+			c.claiming.CompareAndSwap(nil, &claiming{byName: map[string]*claim{}, lastActive: c.broker.elapsed()})
 		}
-	}
-	if q.lease != nil {
-		q.began = time.Now()
-		c.claiming.CompareAndSwap(nil, &claiming{byName: map[string]*claim{}, lastActive: c.broker.elapsed()})
 	}
 }
 
@@ -119,31 +116,27 @@ func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 // forgetLeft forgets the claims that clients have unsubscribed from. It must run before UNSUBACK is queued, because that overtakes notices.
 func (d *dispatcher) forgetLeft(r *replica.Result) {
 	for i := range r.Claims {
-		if e := &r.Claims[i]; e.Kind == replica.Left {
-			if c := d.clientNamed(e.ClientID, e.Conn); c != nil {
-				d.forgetClaim(c, e.Name)
-			}
+		e := &r.Claims[i]
+		if c := d.clientNamed(e.ClientID, e.Conn); e.Kind == replica.Left && c != nil && c.claims()[e.Name] != nil {
+			d.forgetClaim(c, c.claims()[e.Name])
 		}
 	}
 }
 
-func (d *dispatcher) forgetClaim(c *client, name string) {
-	k := c.claims()[name]
-	if k == nil {
-		return
-	}
+func (d *dispatcher) forgetClaim(c *client, k *claim) {
 	if k.left.Store(true); k.told {
 		c.claiming.Load().held.Add(-1)
 	}
-	delete(c.claims(), name)
+	delete(c.claims(), k.name)
+	delete(d.broker.proof.untold, k)
 	d.broker.proof.claims.Add(-1)
 }
 
 // forgetClaims forgets the claims of a client whose connection has ended.
 func (d *dispatcher) forgetClaims(c *client) {
-	delete(d.broker.proof.untold, c)
-	d.broker.proof.claims.Add(-int64(len(c.claims())))
-	clear(c.claims())
+	for _, k := range c.claims() {
+		d.forgetClaim(c, k)
+	}
 }
 
 // tellClaimants tells this node's clients about the claims that a transaction has given them, or put them in line for.
@@ -162,31 +155,32 @@ func (d *dispatcher) tellClaimants(r *replica.Result) {
 			d.joined(c, e)
 		case e.Kind == replica.HolderChanged && k != nil && k.token != e.Token:
 			k.token = e.Token
-			d.tellClaim(c, e.Name, k)
+			d.tellClaim(c, k)
 		}
 	}
 }
 
+// joined records and answers a client's subscription to a claim, which may be a repeated one.
 func (d *dispatcher) joined(c *client, e *replica.ClaimEvent) {
 	k := c.claims()[e.Name]
 	if k == nil {
-		k = new(claim)
+		k = &claim{name: e.Name}
 		if c.claims()[e.Name] = k; d.broker.proof.claims.Add(1) == 1 {
 			d.broker.proof.wanted.Raise()
 		}
 	}
 	if k.id, k.token = e.ID, e.Token; c.recheckClaim(e.Name) {
-		d.tellClaim(c, e.Name, k)
+		d.tellClaim(c, k)
 	}
 }
 
-// tellClaim tells a client where it stands. Without a recent proof the cluster may have ended the connection since, so the news that it
-// holds the name waits for the next proof.
-func (d *dispatcher) tellClaim(c *client, name string, k *claim) {
-	notice := ClaimNotice{State: "waiting", Name: name}
+// tellClaim tells a client that it waits for a name, or holds it. If the node's proof is old, the cluster may have ended the connection
+// since, so the notice "held" waits for the next proof.
+func (d *dispatcher) tellClaim(c *client, k *claim) {
+	notice := ClaimNotice{State: "waiting", Name: k.name}
 	if k.token != 0 {
 		if !d.broker.proof.newerThan(proofForGrant) {
-			d.broker.proof.untold[c] = struct{}{}
+			d.broker.proof.untold[k] = c
 			return
 		}
 		if notice.State, notice.Token = "held", k.token; !k.told {
@@ -199,7 +193,7 @@ func (d *dispatcher) tellClaim(c *client, name string, k *claim) {
 		ids = []uint32{k.id}
 	}
 	payload, _ := json.Marshal(notice) // cannot fail for this type
-	if e, ok := c.noticeEntry(&replica.Message{Topic: topic.ClaimPrefix + name, Payload: payload}, ids); ok {
+	if e, ok := c.noticeEntry(&replica.Message{Topic: topic.ClaimPrefix + k.name, Payload: payload}, ids); ok {
 		e.Message.extras.claim = k
 		c.outbox.push(&e)
 		d.work++
@@ -210,15 +204,6 @@ func (d *dispatcher) tellClaim(c *client, name string, k *claim) {
 // withdrawn reports whether the message is about a claim that the client has unsubscribed from.
 func (o *outgoing) withdrawn() bool {
 	return o.extras != nil && o.extras.claim != nil && o.extras.claim.left.Load()
-}
-
-// recheckClaims disconnects a client that has lost the right to one of its claims. It runs on the apply goroutine.
-func (c *client) recheckClaims() {
-	for name := range c.claims() {
-		if !c.recheckClaim(name) {
-			return
-		}
-	}
 }
 
 // recheckClaim reports whether the client still has the right to claim the name, and disconnects it if not.
@@ -232,12 +217,17 @@ func (c *client) recheckClaim(name string) bool {
 	return false
 }
 
-// noteEnd records whether an error of a read or write shows that the client has ended the connection. Unlike hasGone, it leaves out
-// net.ErrClosed, which a QUIC connection also returns after a time-out.
+// endsByClient lists the errors which show that the client has ended the connection. Unlike hasGone, it leaves out net.ErrClosed, which a
+// QUIC connection also returns after a time-out.
+var endsByClient = []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, syscall.ECONNRESET, syscall.EPIPE}
+
+// noteEnd records whether the client has ended the connection. Only the first error of a read or write counts: a socket reports a time-out
+// once, and from then on behaves as if the client had closed it.
 func (c *client) noteEnd(err error) {
-	signs := []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, syscall.ECONNRESET, syscall.EPIPE}
-	if all := c.claiming.Load(); all != nil && slices.ContainsFunc(signs, func(sign error) bool { return errors.Is(err, sign) }) {
-		all.byClient.Store(true)
+	if all := c.claiming.Load(); all != nil {
+		all.ending.Do(func() {
+			all.byClient = slices.ContainsFunc(endsByClient, func(end error) bool { return errors.Is(err, end) })
+		})
 	}
 }
 
@@ -248,13 +238,13 @@ func (o *outbox) noteActive() {
 	}
 }
 
-// closure returns the report on a closed connection for its End command, or nil if it never had a claim.
+// closure returns the report on a closed connection for its End command, or nil if it never had a claim. Call noteEnd first.
 func (c *client) closure() *replica.Closure {
 	all := c.claiming.Load()
 	if all == nil {
 		return nil
 	}
-	report := &replica.Closure{ByClient: all.byClient.Load()}
+	report := &replica.Closure{ByClient: all.byClient}
 	o := &c.outbox
 	o.mu.Lock()
 	defer o.mu.Unlock()

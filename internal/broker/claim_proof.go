@@ -2,8 +2,6 @@ package broker
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,7 +30,7 @@ type claimProof struct {
 	submitted atomic.Pointer[time.Time] // of the newest proof; nil before the first; only the apply goroutine writes it
 	claims    atomic.Int64              // the claims that this node's clients hold or wait for
 	wanted    pace.Signal               // raised when claims rises above 0
-	untold    map[*client]struct{}      // clients that have got a name and wait for a proof; owned by the apply goroutine
+	untold    map[*claim]*client        // claims whose notice "held" waits for a proof; owned by the apply goroutine
 }
 
 // newerThan reports whether the proof is younger than the given age. It asks the wall clock too, since the monotonic one stops while a
@@ -75,6 +73,7 @@ func (p *claimProof) await(ctx context.Context) bool {
 	return pace.Sleep(ctx, proofCheck)
 }
 
+// prove orders one command as a proof. The argument now is a time before its submission.
 func (b *Broker) prove(ctx context.Context, now time.Time) {
 	if _, err := b.Order(ctx, fair.Key{}, &replica.Tick{}); err == nil {
 		_ = b.config.State.Do(func(*replica.Machine) { b.proved(now); b.wakeAll() }) // fails only if the node has stopped
@@ -87,19 +86,17 @@ func (d *dispatcher) proved(submitted time.Time) {
 	if last := p.submitted.Load(); last == nil || submitted.After(*last) {
 		p.submitted.Store(&submitted)
 	}
-	if !p.newerThan(proofForGrant) {
+	if len(p.untold) == 0 || !p.newerThan(proofForGrant) {
 		return
 	}
-	for _, c := range slices.Collect(maps.Keys(p.untold)) {
-		delete(p.untold, c)
-		for name, k := range c.claims() {
-			if k.token != 0 && !k.told {
-				d.tellClaim(c, name, k)
-			}
-		}
+	untold := p.untold
+	p.untold = map[*claim]*client{}
+	for k, c := range untold {
+		d.tellClaim(c, k)
 	}
 }
 
+// closeHolders closes the connections of all holders, unless a new proof has come.
 func (b *Broker) closeHolders() {
 	closed := 0
 	for _, c := range b.conns.all() {

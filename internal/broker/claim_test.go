@@ -1,9 +1,14 @@
 package broker_test
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net"
 	"regexp"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -141,6 +146,43 @@ func TestANameStaysVacantForTheLease(t *testing.T) {
 	}
 }
 
+// unreachable is a socket whose client cannot be reached any more. As on Linux, one call gets the time-out, and then the stream has ended.
+type unreachable struct {
+	net.Conn
+	timedOut atomic.Bool
+}
+
+func (u *unreachable) Write(p []byte) (int, error) {
+	if u.timedOut.Load() {
+		return 0, syscall.ETIMEDOUT
+	}
+	return u.Conn.Write(p)
+}
+
+func (u *unreachable) Read(p []byte) (int, error) {
+	n, err := u.Conn.Read(p)
+	if err != nil && u.timedOut.Load() {
+		err = io.EOF
+	}
+	return n, err
+}
+
+func TestASocketThatTimesOutIsNotClosedByTheClient(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		socket := &unreachable{}
+		holder := k.attach("holder", mqtt.V5, func(c net.Conn) net.Conn { socket.Conn = c; return socket })
+		holder.connect(aliveFor(10))
+		holder.claim("x")
+		holder.hears("CONNACK 00", "SUBACK #1 01", held)
+		next := k.join("next", mqtt.V5, aliveFor(3000))
+		next.claim("x")
+		next.hears("SUBACK #1 01", waiting)
+		socket.timedOut.Store(true)
+		holder.send(&mqtt.Pingreq{})
+		next.holdsAfter(20 * time.Second)
+	})
+}
+
 // Some libraries send no PINGREQ while messages arrive.
 func TestTheLeaseCountsFromTheLastPacket(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {
@@ -208,6 +250,18 @@ func TestALaggingNodeAnnouncesNoClaim(t *testing.T) {
 		next.hears() // these proofs are old
 		time.Sleep(time.Second)
 		next.hears(held)
+	})
+}
+
+func TestARepeatedClaimIsAnsweredAfterAShortStall(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		holder, _ := k.inLine(mqtt.V5)
+		k.stream.freeze()
+		holder.claim("x")
+		time.Sleep(4 * time.Second) // too long to announce a claim, too short to close the holder
+		k.stream.resume()
+		time.Sleep(time.Second)
+		holder.hears("SUBACK #1 01", held)
 	})
 }
 
@@ -304,6 +358,23 @@ func TestPresence(t *testing.T) {
 	})
 }
 
+func TestEndingAStoredSessionDoesNotShowInPresence(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		k.join("away", mqtt.V5, resuming).hangUp()
+		here, reader := k.join("here", mqtt.V5, resuming), k.join("reader", mqtt.V5)
+		reader.ask(1, mqtt.Subscription{Filter: "$foxmq/presence/+", RetainHandling: 2})
+		reader.hears("SUBACK #1 00")
+		for _, id := range []string{"away", "here"} {
+			first, again := k.broker.EndSession(k.t.Context(), id), k.broker.EndSession(k.t.Context(), id)
+			if first != nil || !errors.Is(again, broker.ErrNotConnected) {
+				t.Errorf("ending the session of %s: %v, and then %v", id, first, again)
+			}
+		}
+		here.hears("DISCONNECT 98", "closed")
+		reader.hears("PUBLISH $foxmq/presence/here")
+	})
+}
+
 func TestWatchesAndClaimsEndWithTheConnection(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {
 		holder, next := k.inLine(mqtt.V5, resuming)
@@ -321,10 +392,13 @@ func TestWatchesAndClaimsEndWithTheConnection(t *testing.T) {
 
 // The reader's queue is far too short for all clients of a node that dies.
 func TestPresenceComesAtTheReadersPace(t *testing.T) {
-	const clients = 3000
+	clients := uint64(100_000)
+	if testing.Short() {
+		clients = 3000
+	}
 	playAgreement(t, broker.Config{MaxQueuedMessages: 100}, func(k *kit) {
 		var come, gone []string
-		for i := range uint64(clients) {
+		for i := range clients {
 			id := fmt.Sprintf("c%05d", i)
 			k.stream.elsewhere(i, &replica.Connect{Connection: i + 1, ClientID: id})
 			come, gone = append(come, online(id, id, 1)+" retain"), append(gone, "PUBLISH $foxmq/presence/"+id)

@@ -26,11 +26,11 @@ type claimTable struct {
 	serial uint64 // the last number that was given to a ticket or claimant
 	token  uint64 // the last token
 
-	lines     topic.Names[*line] // by the topic $foxmq/holder/NAME
-	lapsed    container.Heap[*ticket]
-	tickets   int
-	used      int     // see Limits.Claims
-	unsettled []*line // the lines whose first ticket has changed in the current transaction
+	lines     topic.Names[*line]      // by the topic $foxmq/holder/NAME
+	lapsed    container.Heap[*ticket] // the ticket that is removed first is on top
+	tickets   int                     // their number
+	used      int                     // what counts towards Limits.Claims: the tickets, and the costs of the claimants
+	unsettled []*line                 // the lines whose first ticket has changed in the current transaction
 }
 
 // line holds the tickets for one name, oldest first.
@@ -62,7 +62,7 @@ type claimant struct {
 	recordState
 	serial       uint64
 	client, user string
-	conn         Conn // zero once the connection's node can report nothing more about it
+	conn         Conn // zero once its node has reported the Closure, died, restarted or left
 	connected    bool
 	tickets      map[string]*ticket // by name
 }
@@ -104,7 +104,7 @@ func (t *ticket) event(kind ClaimEventKind) ClaimEvent {
 	return ClaimEvent{Kind: kind, Name: t.line.name(), Conn: t.owner.conn, ClientID: t.owner.client, User: t.owner.user, Token: t.token}
 }
 
-// cost returns what the claimant's names count towards Limits.Claims. Short names count nothing.
+// cost returns how much the claimant's client ID and user name count towards Limits.Claims. It is 0 unless they are long.
 func (c *claimant) cost() int { return (len(c.client) + len(c.user)) / MaxClaimName }
 
 // sorted returns the claimant's tickets, oldest first.
@@ -131,7 +131,7 @@ func (m *Machine) claimantOf(s *session) *claimant {
 	return nil
 }
 
-// claims reports whether a filter of the command is that of a claim.
+// claims reports whether a filter of the command asks for a claim.
 func (c *Subscribe) claims(filter string) bool {
 	return c.Lease != nil && strings.HasPrefix(filter, topic.ClaimPrefix)
 }
@@ -196,7 +196,7 @@ func (m *Machine) addClaimant(c *claimant) {
 	m.changes.touch(c)
 }
 
-// disown separates a claimant from its connection's node.
+// disown removes a claimant from its node's table, so that no later command of that node can refer to it.
 func (m *Machine) disown(c *claimant) {
 	if (c.conn != Conn{}) {
 		delete(m.members.nodes[c.conn.Node].claimants, c.conn.Number)

@@ -1,9 +1,6 @@
 package replica
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // A name stays vacant until its last holder must have noticed the end of its connection (docs/internals/decisions/0014-claims.md).
 
@@ -13,8 +10,8 @@ const (
 	// MaxLease is the longest lease. It exceeds twice the longest keep alive.
 	MaxLease = 48 * time.Hour
 
-	// ClaimProofPeriod is how long a node may serve holders after it has submitted a command that it has applied since. If the state
-	// machine ends a connection, its node may not learn of that, so the name stays vacant for this period in addition to the lease.
+	// ClaimProofPeriod is how long a node may serve holders without a new proof that it still belongs to the cluster. A node that is cut off
+	// does not learn that the state machine has ended a connection, so the name stays vacant for this period in addition to the lease.
 	ClaimProofPeriod = 5 * time.Second
 
 	// expireMost is how many lapsed tickets one transaction removes at most.
@@ -56,7 +53,6 @@ func (m *Machine) lapseClaims(s *session) {
 		return
 	}
 	c.connected = false
-	m.claims.unsettled = slices.Grow(m.claims.unsettled, len(c.tickets))
 	m.changes.touch(c)
 	for _, t := range c.sorted() {
 		if t.token == 0 {
@@ -78,7 +74,7 @@ func (m *Machine) keepVacant(t *ticket, until int64) {
 	m.changes.touch(t)
 }
 
-// noteClosure applies the Closure of an End, if it has one, after the connection has ended. It reports whether that had an effect.
+// noteClosure shortens the vacancy of an ended connection's names according to the End's Closure. It reports whether there were any.
 func (m *Machine) noteClosure(e *End, res *Result) bool {
 	c := m.members.nodes[res.Node].claimants[e.Connection]
 	if c == nil || e.Closure == nil {
@@ -86,14 +82,13 @@ func (m *Machine) noteClosure(e *End, res *Result) bool {
 	}
 	m.disown(c)
 	for _, t := range c.sorted() {
-		left := t.lease.Length
-		if !t.lease.Fixed {
-			left = max(0, left-e.Closure.Silence)
-		}
-		if e.Closure.ByClient {
+		switch {
+		case e.Closure.ByClient:
 			m.removeTicket(t)
-		} else {
-			m.keepVacant(t, min(t.until, m.surelyAfter(left)))
+		case t.lease.Fixed:
+			m.keepVacant(t, min(t.until, m.surelyAfter(t.lease.Length)))
+		default:
+			m.keepVacant(t, min(t.until, m.surelyAfter(max(0, t.lease.Length-e.Closure.Silence))))
 		}
 	}
 	return true

@@ -349,7 +349,7 @@ func TestAReplacedMemberCannotReleaseAName(t *testing.T) {
 	c.machine.SetMembers(next)
 	delete(c.headers, 3)
 	c.apply(3, &replica.End{Connection: 1, Closure: &replica.Closure{ByClient: true}}, replica.Stale)
-	if v, _ := c.machine.ViewClaim("x"); v.VacantUntil < 1e9+int64(replica.ClaimProofPeriod) || fmt.Sprint(c.machine.ViewLine("x", 9)) != "[{0  0} {2  2}]" {
-		t.Errorf("the name is %+v, and %v wait", v, c.machine.ViewLine("x", 9))
+	if v, _ := c.machine.ViewClaim("x"); v.VacantUntil < 1e9+int64(replica.ClaimProofPeriod) || fmt.Sprint(c.machine.Waiters("x")) != "[0 2]" {
+		t.Errorf("the name is %+v, and %v wait", v, c.machine.Waiters("x"))
 	}
 }
