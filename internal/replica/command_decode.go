@@ -50,7 +50,7 @@ func (d *decoder) require(level uint64) {
 func (d *decoder) header() Header {
 	h := Header{Incarnation: d.Uvarint(), Number: d.Uvarint()}
 	if h.Incarnation == 0 {
-		d.Fail("incarnation 0")
+		d.Fail("incarnation 0 is invalid")
 	}
 	if d.Err != nil {
 		return Header{}
@@ -60,11 +60,11 @@ func (d *decoder) header() Header {
 
 func (d *decoder) command() Command {
 	if len(d.Rest) > MaxCommand {
-		d.Fail("too long")
+		d.Fail("command too long")
 	}
 	cmd := d.fields(d.Byte())
 	if len(d.Rest) > 0 {
-		d.Fail("bytes behind the command")
+		d.Fail("extra bytes after the command")
 	}
 	return cmd
 }
@@ -139,7 +139,7 @@ func (d *decoder) publishOnce() *Publish {
 	p := &Publish{Connection: d.connection(), PacketID: d.packetID()}
 	d.message(&p.Message)
 	if p.Message.QoS != 2 {
-		d.Fail("packet identifier below QoS 2")
+		d.Fail("packet identifier in a message whose QoS is not 2")
 	}
 	return p
 }
@@ -153,7 +153,7 @@ func (d *decoder) connect() *Connect {
 	}
 	id := d.Block(math.MaxUint16)
 	if !validClientID(id) {
-		d.Fail("client id")
+		d.Fail("invalid client id")
 	}
 	c.ClientID, c.User = string(id), d.user(flags&connectUser != 0)
 	c.Expiry = d.uint32()
@@ -187,7 +187,7 @@ func (d *decoder) end() *End {
 func (d *decoder) subscribe() *Subscribe {
 	s := &Subscribe{Connection: d.connection(), ID: d.uint32()}
 	if s.ID > maxSubscriptionID {
-		d.Fail("subscription identifier")
+		d.Fail("subscription identifier too large")
 	}
 	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
 		s.Subscriptions = append(s.Subscriptions, d.subscription())
@@ -211,7 +211,7 @@ func (d *decoder) subscription() Subscription {
 		Sender:            options&optionSender != 0,
 	}
 	if s.Order && d.level < level.Queues || s.Sender && d.level < level.Shares || s.QoS == 3 || s.RetainHandling == 3 || s.NoLocal && shared {
-		d.Fail("subscription options")
+		d.Fail("invalid subscription options")
 	}
 	return s
 }
@@ -230,7 +230,7 @@ func (d *decoder) filter() (filter string, shared bool) {
 	filter = string(d.Block(math.MaxUint16))
 	group, _, ok := topic.Parse(filter)
 	if !ok {
-		d.Fail("filter")
+		d.Fail("invalid topic filter")
 	}
 	return filter, group != ""
 }
@@ -238,7 +238,7 @@ func (d *decoder) filter() (filter string, shared bool) {
 func (d *decoder) ack() *Ack {
 	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending(), Refused: d.refusals()}
 	if len(a.Received)+len(a.Done) == 0 {
-		d.Fail("nothing acknowledged")
+		d.Fail("empty list of acknowledgements")
 	}
 	return a
 }
@@ -247,7 +247,7 @@ func (d *decoder) ack() *Ack {
 func (d *decoder) ascending() []uint64 {
 	count := d.Uvarint()
 	if count > MaxAcks || count > uint64(len(d.Rest)) {
-		d.Fail("too many numbers")
+		d.Fail("too many delivery numbers")
 	}
 	if d.Err != nil || count == 0 {
 		return nil
@@ -268,7 +268,7 @@ func (d *decoder) ascending() []uint64 {
 func (d *decoder) banTarget() BanTarget {
 	read := BanTarget{Kind: BanKind(d.Byte()), Value: string(d.Block(MaxBanValue))}
 	if t, err := NewBanTarget(read.Kind, read.Value); err != nil || t != read {
-		d.Fail("target of a ban")
+		d.Fail("invalid ban target")
 	}
 	return read
 }
@@ -276,7 +276,7 @@ func (d *decoder) banTarget() BanTarget {
 func (d *decoder) banReason() string {
 	reason := string(d.Block(MaxBanReason))
 	if CheckBanReason(reason) != nil {
-		d.Fail("reason of a ban")
+		d.Fail("invalid ban reason")
 	}
 	return reason
 }
@@ -284,7 +284,7 @@ func (d *decoder) banReason() string {
 func (d *decoder) suspect() *Suspect {
 	s := &Suspect{Withdraw: d.flags(suspectEnd) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
 	if s.Incarnation == 0 {
-		d.Fail("incarnation 0")
+		d.Fail("incarnation 0 is invalid")
 	}
 	return s
 }
@@ -293,7 +293,7 @@ func (d *decoder) suspect() *Suspect {
 func (d *decoder) connection() uint64 {
 	n := d.Uvarint()
 	if n == 0 {
-		d.Fail("connection 0")
+		d.Fail("connection number 0 is invalid")
 	}
 	return n
 }
@@ -302,7 +302,7 @@ func (d *decoder) connection() uint64 {
 func (d *decoder) message(m *Message) {
 	flags := d.flags(flagsEnd)
 	if flags&3 == 3 {
-		d.Fail("QoS 3")
+		d.Fail("QoS 3 is invalid")
 	}
 	m.QoS = flags & 3
 	m.Retain = flags&flagRetain != 0
@@ -339,7 +339,7 @@ func (d *decoder) topic() string {
 	}
 	s := string(name)
 	if !topic.ValidName(s) {
-		d.Fail("topic")
+		d.Fail("invalid topic name")
 		return ""
 	}
 	d.topics.keep(s)
@@ -349,9 +349,9 @@ func (d *decoder) topic() string {
 func (d *decoder) properties() []byte {
 	b := d.Block(MaxCommand)
 	if len(b) == 0 {
-		d.Fail("empty properties")
+		d.Fail("the flag for properties is set, but there are none")
 	} else if !mqtt.CheckForward(b) {
-		d.Fail("properties")
+		d.Fail("invalid properties")
 	}
 	return b
 }
@@ -375,7 +375,7 @@ func (d *decoder) count(limit uint64) int { return int(d.AtMost(limit)) }
 func (d *decoder) packetID() uint16 {
 	id := d.uint16()
 	if id == 0 {
-		d.Fail("packet identifier 0")
+		d.Fail("packet identifier 0 is invalid")
 	}
 	return id
 }
@@ -387,7 +387,7 @@ func (d *decoder) user(present bool) string {
 	}
 	name := d.Block(MaxUser)
 	if len(name) == 0 || d.level < level.Queues {
-		d.Fail("user")
+		d.Fail("empty user name, or a user name below machine level 6")
 	}
 	return string(name)
 }

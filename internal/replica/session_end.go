@@ -174,7 +174,7 @@ func (d *decoder) disconnect() *Disconnect {
 	d.require(level.Queues)
 	id := d.Block(math.MaxUint16)
 	if !validClientID(id) {
-		d.Fail("client id")
+		d.Fail("invalid client id")
 	}
 	c := &Disconnect{ClientID: string(id), EndSession: len(d.Rest) > 0 && d.level >= level.Shares}
 	if c.EndSession && d.Byte() != 1 {
