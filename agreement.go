@@ -67,7 +67,7 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 	if !topic.ValidName(name) {
 		return Retained{}, &ReasonError{Code: byte(mqtt.TopicNameInvalid)}
 	}
-	var found []mqtt.Publish
+	var found []*client.Received
 	err := c.withAgreement(ctx, func(ctx context.Context) (err error) {
 		found, err = c.reader.Read(ctx, name, 2)
 		return err
@@ -77,21 +77,18 @@ func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
 	}
 	r := Retained{Message: Message{Topic: name}}
 	if len(found) > 0 {
-		r.Sender = (*Sender)(client.TakeSender(&found[0]))
-		r.Message, r.Place = messageOf(&found[0])
+		r.Sender = (*Sender)(found[0].Sender)
+		r.Message, r.Place = messageOf(&found[0].Publish)
 	}
 	return r, nil
 }
 
-// withAgreement waits for the level of a new cluster, and calls f. It ends the context with the client, and converts the error.
+// withAgreement calls Server.awaitAgreement and then f, with a context that also ends when the client is closed.
 func (c *Client) withAgreement(ctx context.Context, f func(context.Context) error) error {
-	if c.ctx.Err() != nil {
-		return ErrClosed
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	err := c.awaitAgreement(ctx)
+	err := cmp.Or(c.ctx.Err(), c.awaitAgreement(ctx))
 	if err == nil {
 		err = f(ctx)
 	}
@@ -140,14 +137,14 @@ type Claim struct {
 // Claim waits in line for a name until the program holds it. The context limits only the wait. The caller must call Claim.Release, also
 // after the claim was lost.
 //
-// The claim is lost if the node stops, restarts or loses contact with the cluster. Then the name stays vacant for a while. The program has
-// at least 5 seconds after the end of the claim's context to stop its work.
+// The claim is lost if the node stops, restarts or loses contact with the cluster. Then the name stays vacant for a while, so the program
+// has at least 5 seconds after the end of the claim's context to stop its work. Claim.Release and Client.Close pass the name on at once.
 func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	link := c.link(c.id + "/" + rand.Text())
 	link.Options.KeepAlive = client.ClaimKeepAlive
 	claim := &Claim{name: name}
 	err := c.withAgreement(ctx, func(ctx context.Context) (err error) {
-		claim.held, err = client.Acquire(ctx, link, name, nil, nil)
+		claim.held, err = client.Acquire(ctx, link, name, nil, func() {})
 		return err
 	})
 	if err != nil {

@@ -168,7 +168,7 @@ func (c *Client) Forget(ctx context.Context, name string) error {
 }
 
 // Close ends the subscriptions and waits for their handlers to return. Then it waits, for a few seconds at most, until the messages that
-// were already sent are ordered. Finally it releases the client's claims. A handler must not call Close.
+// were already sent are ordered. Finally it releases the client's claims, so stop their work first. A handler must not call Close.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closed {

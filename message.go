@@ -48,7 +48,10 @@ type Message struct {
 }
 
 func (m *Message) instructions() client.Instructions {
-	in := client.Instructions{Once: m.Once, Delay: m.Delay, At: m.At, Timer: m.Timer, Cancel: m.Cancel}
+	in := client.Instructions{Once: m.Once, At: m.At, Timer: m.Timer, Cancel: m.Cancel}
+	if m.Delay != 0 {
+		in.Delay = m.Delay.String()
+	}
 	for _, condition := range m.If {
 		in.If = append(in.If, string(condition))
 	}

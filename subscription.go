@@ -54,7 +54,6 @@ type Subscription struct {
 	filter string
 	handle Handler
 	manual bool
-	sender bool
 	feed   *client.Subscriber
 	ctx    context.Context // ends when Close is called
 	cancel context.CancelFunc
@@ -86,7 +85,8 @@ func Durable(name string) SubscribeOption {
 // many messages in one batch. Delivery pauses while 1,024 messages are unacknowledged.
 func ManualAck() SubscribeOption { return func(o *subscribeOptions) { o.manual = true } }
 
-// WithSender sets Delivery.Sender. It needs machine level 7.
+// WithSender sets Delivery.Sender. It needs machine level 7. Use it from the first time that a Durable subscription is opened: a message
+// that was queued without it may name a forged sender.
 func WithSender() SubscribeOption { return func(o *subscribeOptions) { o.sender = true } }
 
 // MaxQoS limits the QoS at which messages are delivered. The default is 2, so they keep the QoS that they were published with.
@@ -121,7 +121,7 @@ func (c *Client) Subscribe(ctx context.Context, filter string, handle Handler, o
 	if err != nil {
 		return nil, err
 	}
-	s := &Subscription{client: c, filter: filter, handle: handle, manual: o.manual, sender: o.sender, done: make(chan struct{})}
+	s := &Subscription{client: c, filter: filter, handle: handle, manual: o.manual, done: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
 	if err := c.add(s); err != nil {
 		s.cancel()
@@ -170,10 +170,7 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	case o.NoLocal && o.from != "":
 		return client.Link{}, client.Feed{}, errors.New("foxmq: NoLocal cannot be used with From, After or FromTime")
 	}
-	feed := client.Feed{ID: subscriptionID(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Positions: true, From: o.from}
-	if o.sender {
-		feed.Properties = feed.Properties.Add(client.SenderProperty, "1")
-	}
+	feed := client.Feed{ID: subscriptionID(o.Filter), Filters: []mqtt.Subscription{o.Subscription}, Positions: true, Senders: o.sender, From: o.from}
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
@@ -266,16 +263,9 @@ func (s *Subscription) end(err error) {
 // deliver calls the handler with a message until it succeeds, the subscription ends or the message returns to its queue.
 func (s *Subscription) deliver(r *client.Received) {
 	backoff := pace.Backoff{Min: time.Second, Max: time.Minute}
-	var sender *client.Sender
-	if s.sender {
-		sender = client.TakeSender(&r.Publish)
-	}
 	for again := r.Dup; ; again = true {
-		m := &Delivery{Gap: r.Gap, Again: again, client: s.client, received: r}
+		m := &Delivery{Gap: r.Gap, Again: again, Sender: (*Sender)(r.Sender), client: s.client, received: r}
 		m.Message, m.Place = messageOf(&r.Publish)
-		if sender != nil {
-			m.Sender = new(Sender(*sender))
-		}
 		err := s.call(m)
 		if err == nil {
 			if !s.manual {

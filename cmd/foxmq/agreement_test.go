@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -77,5 +79,37 @@ func TestALostClaimEndsItsCommand(t *testing.T) {
 	n.End()
 	if code := <-ended; code != exitLost {
 		t.Errorf("exit %d", code)
+	}
+}
+
+// A script takes the exit code 0 for a won bid, a value that was read, or a command that has run.
+func TestAnInterruptionIsNoSuccess(t *testing.T) {
+	n, file := lone.StartRisen(t), filepath.Join(t.TempDir(), "started")
+	ctx, interrupt := context.WithCancel(kit.Context(t))
+	defer interrupt()
+	ended := make(chan int)
+	go func() {
+		code, _ := against(ctx, n, "claim", "lock", "--", "sh", "-c", `touch "$0"; sleep 3600`, file)
+		ended <- code
+	}()
+	kit.Await(t, "the command runs", func() bool { _, err := os.Stat(file); return err == nil })
+	interrupt()
+	if code := <-ended; code != 128+15 {
+		t.Errorf("foxmq claim with a running command: exit %d", code)
+	}
+	for _, args := range [][]string{{"pub", "a", "x", "--first"}, {"get", "a"}, {"claim", "lock", "--", "true"}} {
+		if code, printed := against(ctx, n, args[0], args[1:]...); code != exitFailed {
+			t.Errorf("foxmq %q: exit %d, %q", args, code, printed)
+		}
+	}
+}
+
+// Without a handler, SIGHUP would end this test's process.
+func TestAHangUpStopsTheCommand(t *testing.T) {
+	if signal.Ignored(syscall.SIGHUP) {
+		t.Skip("the test runs under nohup")
+	}
+	if code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", "kill -HUP $PPID; sleep 3600"); code != 128+15 {
+		t.Errorf("exit %d, %q", code, printed)
 	}
 }

@@ -22,13 +22,14 @@ The command finds the name in FOXMQ_CLAIM_NAME and the token in FOXMQ_CLAIM_TOKE
 and foxmq exits with the command's code. The command cannot read from a terminal.
 
 If the claim is lost, the command and the processes that it has started get SIGTERM, and after half the keep alive SIGKILL. The exit
-code is then 6. The name stays vacant for longer than that, so they have ended before the next holder begins.
+code is then 6. They have ended before the next holder begins, unless a proxy or the network has closed the connection. If foxmq is
+interrupted, it stops the command in the same way.
 
     foxmq claim leader -- ./coordinate.sh
     foxmq claim backup -W 10s -- restic backup /srv`
 
 func newClaim() *cobra.Command {
-	var connection cli.Connection
+	connection := cli.Connection{MustFinish: true}
 	cmd := &cobra.Command{Use: "claim NAME -- COMMAND [ARGUMENT...]", Short: "Run a command while holding a lock", Long: claimLong}
 	timeout := cmd.Flags().DurationP("timeout", "W", 0, "stop waiting in line after this time, with exit code 27")
 	withConnection(cmd, &connection, func(ctx context.Context, cmd *cobra.Command, args []string) error {
@@ -43,9 +44,8 @@ func newClaim() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		child := exec.Command(args[1], args[2:]...)
-		if child.Err != nil {
-			return child.Err
+		if _, err := exec.LookPath(args[1]); err != nil {
+			return err
 		}
 		waiting, cancel := withTimeout(ctx, *timeout, "the claim was not granted within")
 		defer cancel()
@@ -58,8 +58,7 @@ func newClaim() *cobra.Command {
 			return connection.Explain(err)
 		}
 		defer claim.Release()
-		child.Env = append(os.Environ(), "FOXMQ_CLAIM_NAME="+args[0], fmt.Sprint("FOXMQ_CLAIM_TOKEN=", claim.Token))
-		return runClaimed(ctx, cmd, child, claim)
+		return runClaimed(ctx, cmd, claim, args[0], args[1:])
 	})
 	keepAlive := cmd.Flags().Lookup("keepalive")
 	keepAlive.DefValue = fmt.Sprint(client.ClaimKeepAlive, "s")
@@ -67,42 +66,47 @@ func newClaim() *cobra.Command {
 	return cmd
 }
 
-// runClaimed runs a command until it ends, ctx ends or the claim is lost.
-func runClaimed(ctx context.Context, cmd *cobra.Command, child *exec.Cmd, claim *client.Claim) error {
+// runClaimed runs a command, and stops it if ctx ends or the claim is lost.
+func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, name string, command []string) error {
+	// SIGHUP would end foxmq and its claim, and leave the command's processes running. Under nohup it stays ignored.
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(claim.Context, cancel)
+	child := exec.CommandContext(ctx, command[0], command[1:]...)
+	child.Cancel = func() error { return stopGroup(child.Process, claim.Grace) }
+	child.Env = append(os.Environ(), "FOXMQ_CLAIM_NAME="+name, fmt.Sprint("FOXMQ_CLAIM_TOKEN=", claim.Token))
 	child.Stdout, child.Stderr, child.SysProcAttr = cmd.OutOrStdout(), cmd.Root().ErrOrStderr(), childAttributes()
 	if !isTerminal(cmd.InOrStdin()) { // the system stops a process that reads the terminal from outside the foreground process group
 		child.Stdin = cmd.InOrStdin()
 	}
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the command would inherit an ignored signal, but not a handled one
-	if err := child.Start(); err != nil {
+	err := child.Run()
+	if lost := context.Cause(claim.Context); lost != nil {
+		return &exitError{fmt.Errorf("the claim was lost, so the command was stopped: %w", lost), exitLost}
+	}
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if !ok {
 		return err
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- child.Wait() }()
-	select {
-	case err := <-ended:
-		exit, ok := errors.AsType[*exec.ExitError](err)
-		if !ok {
-			return err
-		}
-		if status := exit.Sys().(syscall.WaitStatus); status.Signaled() {
-			return &exitError{err, 128 + int(status.Signal())} // as a shell does
-		}
-		cmd.SilenceErrors = true
-		return &exitError{err, exit.ExitCode()}
-	case <-ctx.Done():
-	case <-claim.Context.Done():
+	if status := exit.Sys().(syscall.WaitStatus); status.Signaled() {
+		return &exitError{err, 128 + int(status.Signal())} // as a shell does
 	}
-	stopGroup(child.Process, claim.Grace)
-	<-ended
-	return &exitError{fmt.Errorf("the claim was lost, so the command was stopped: %w", context.Cause(claim.Context)), exitLost}
+	cmd.SilenceErrors = true
+	return &exitError{err, exit.ExitCode()}
 }
 
-// stopGroup asks a process and its group to end, and kills what is left after the grace period.
-func stopGroup(leader *os.Process, grace time.Duration) {
+// stopGroup asks a process and its group to end, and kills what is left after the grace period. It returns os.ErrProcessDone, so
+// that exec.Cmd reports the exit status of the process.
+func stopGroup(leader *os.Process, grace time.Duration) error {
 	deadline := time.Now().Add(grace)
 	for sig := syscall.SIGTERM; signalGroup(leader, sig) == nil && time.Now().Before(deadline); sig = 0 {
 		time.Sleep(10 * time.Millisecond)
 	}
 	_ = signalGroup(leader, syscall.SIGKILL) // fails if all have ended
+	return os.ErrProcessDone
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/client/cli"
 	"github.com/foxmq/foxmq/internal/config"
-	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 const getLong = `Print the retained message of a topic, or those that match a filter, and end.
@@ -24,7 +23,7 @@ version, which foxmq pub --if takes. If nothing is retained, the exit code is 5.
     foxmq get '$foxmq/presence/#' -v`
 
 func newGet() *cobra.Command {
-	var connection cli.Connection
+	connection := cli.Connection{MustFinish: true}
 	var printer cli.Printer
 	var settings struct {
 		Timeout time.Duration `flag:"timeout" short:"W" default:"30s" from:"0" to:"3650d" help:"give up after this time, with exit code 27"`
@@ -45,9 +44,6 @@ func newGet() *cobra.Command {
 		if len(args) != 1 {
 			return usagef("want one topic: foxmq get TOPIC")
 		}
-		if !topic.ValidFilter(args[0]) {
-			return errFilter(args[0])
-		}
 		if err := errors.Join(client.CheckReadable(args[0]), printer.Ready(isTerminal(cmd.OutOrStdout()))); err != nil {
 			return &usageError{err}
 		}
@@ -65,8 +61,8 @@ func newGet() *cobra.Command {
 			return &exitError{fmt.Errorf("nothing is retained on %q", args[0]), exitUnmet}
 		}
 		var text []byte
-		for i := range found {
-			text = printer.Append(text, cli.NewMessage(&found[i], true))
+		for _, m := range found {
+			text = printer.Append(text, cli.NewMessage(m, true))
 		}
 		_, err = cmd.OutOrStdout().Write(text)
 		return err

@@ -17,7 +17,8 @@ import (
 )
 
 // withConnection adds the connection flags of an MQTT client to cmd, and makes cmd call the function "work". That function gets the
-// positional arguments, without the extra words that -D (--property) takes. An interrupt or a closed output pipe is not an error.
+// positional arguments, without the extra words that -D (--property) takes. An interrupt or a closed output pipe is not an error,
+// unless c.MustFinish is set.
 func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Context, *cobra.Command, []string) error) *cobra.Command {
 	c.Bind(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -33,7 +34,7 @@ func withConnection(cmd *cobra.Command, c *cli.Connection, work func(context.Con
 		ctx, stop := interruptible(cmd.Context())
 		defer stop()
 		err = work(ctx, cmd, args)
-		if ctx.Err() != nil || errors.Is(err, syscall.EPIPE) {
+		if !c.MustFinish && (ctx.Err() != nil || errors.Is(err, syscall.EPIPE)) {
 			return nil
 		}
 		return err

@@ -32,7 +32,8 @@ acknowledged them.
     foxmq pub task/7/winner agent-3 --first
     foxmq pub alarm 'robot 7 is silent' --delay 10s --timer robot-7
 
-With a condition, --once or a timer, the QoS is at least 1.
+With a condition, --once or a timer, the QoS is at least 1. The ID of --once and the name of a timer belong to the user. Without
+a user name they belong to the client id, so give the same --id each time.
 
 User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD and FOXMQ_SERVER.`
 
@@ -40,8 +41,7 @@ User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD an
 type publication struct {
 	connection cli.Connection
 	publicationSettings
-	instructions instructionFlags
-	packet       mqtt.Publish // without a payload
+	instructions client.Instructions
 }
 
 type publicationSettings struct {
@@ -57,6 +57,8 @@ type publicationSettings struct {
 	RepeatDelay time.Duration `flag:"repeat-delay" from:"0" to:"3650d" help:"pause between the repetitions"`
 	Rate        bool          `flag:"rate" help:"print the publishing rate"`
 	Order       bool          `flag:"order" help:"print each message's position and time in the cluster's order; needs QoS 1 or 2"`
+	First       bool          `flag:"first" help:"retain the message if nothing is retained on the topic; otherwise exit with code 5"`
+	Delay       time.Duration `flag:"delay" from:"0" to:"3650d" help:"have the cluster publish the message this much later"`
 }
 
 func newPub() *cobra.Command {
@@ -67,7 +69,7 @@ func newPub() *cobra.Command {
 		Long:  pubLong,
 	}
 	config.Bind(cmd.Flags(), &p.publicationSettings)
-	p.instructions.bind(cmd)
+	p.bindInstructions(cmd.Flags())
 	return withConnection(cmd, &p.connection, p.run)
 }
 
@@ -76,14 +78,11 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	if err != nil {
 		return err
 	}
-	p.packet = mqtt.Publish{QoS: byte(p.QoS), Retain: p.Retain, Forward: p.connection.Properties.Of("publish")}
-	if link.Options.Agreement, err = p.instructions.apply(cmd, &p.packet); err != nil {
-		return err
+	if err := p.instruct(cmd.Flags()); err != nil {
+		return &usageError{err}
 	}
-	if p.Lines && p.instructions.Once != "" {
-		return usagef("--once names one message, so with --stdin-line all lines but the first would be dropped")
-	}
-	p.QoS = int(p.packet.QoS)
+	link.Options.Agreement = !p.instructions.IsZero()
+	p.connection.MustFinish = link.Options.Agreement
 	if link.Options.Positions = p.Order; p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
 		return usagef("--order needs MQTT 5 and -q 1 or 2, because the place comes with the acknowledgement")
 	}
@@ -132,13 +131,15 @@ func (p *publication) publish(ctx context.Context, cmd *cobra.Command, to *clien
 func (p *publication) send(
 	ctx context.Context, to *client.Publisher, messages iter.Seq2[[]byte, error], sent chan<- *client.Sent, r *rates,
 ) error {
-	packet := p.packet
-	packet.Topic = p.Topic
+	packet := mqtt.Publish{Topic: p.Topic, QoS: byte(p.QoS), Retain: p.Retain, Forward: p.connection.Properties.Of("publish")}
+	if err := p.instructions.AddTo(&packet); err != nil {
+		return err
+	}
 	for message, err := range messages {
 		if err != nil {
 			return err
 		}
-		if packet.Payload = message; len(message) == 0 && p.instructions.First {
+		if packet.Payload = message; len(message) == 0 && p.First {
 			return errors.New("--first needs a message: an empty one is not retained, so all would win")
 		}
 		s, err := to.Send(ctx, packet)

@@ -86,7 +86,7 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 		if err != nil {
 			return err
 		}
-		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, cli.NewMessage(&m.Publish, false))); err != nil {
+		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, cli.NewMessage(m, false))); err != nil {
 			return err
 		}
 		p, _ := mqtt.ParseForward(m.Forward)
@@ -209,7 +209,7 @@ func (r *request) ask(ctx context.Context, cmd *cobra.Command, to *client.Publis
 		if p, _ := mqtt.ParseForward(reply.Forward); string(p.CorrelationData) != key {
 			continue
 		}
-		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, cli.NewMessage(&reply.Publish, false))); err != nil {
+		if _, err := cmd.OutOrStdout().Write(r.printer.Append(nil, cli.NewMessage(reply, false))); err != nil {
 			return err
 		}
 		count++

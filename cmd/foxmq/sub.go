@@ -80,9 +80,7 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 	if err != nil {
 		return err
 	}
-	if link.Options.Agreement = s.printer.Sender; s.printer.Sender {
-		feed.Properties = feed.Properties.Add(client.SenderProperty, "1")
-	}
+	link.Options.Agreement, feed.Senders = s.printer.Sender, s.printer.Sender
 	if cmd.Flags().Changed("from") {
 		if feed.From, err = parseFrom(s.from, time.Now()); err != nil {
 			return err
@@ -195,7 +193,7 @@ func (s *subscription) receive(ctx context.Context, cmd *cobra.Command, from *cl
 		case r != nil:
 			r.add(len(m.Payload))
 		default:
-			out.text = s.printer.Append(out.text, cli.NewMessage(&m.Publish, s.printer.Order))
+			out.text = s.printer.Append(out.text, cli.NewMessage(m, s.printer.Order))
 		}
 		count++
 	}

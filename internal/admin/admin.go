@@ -72,32 +72,32 @@ type Config struct {
 	// Pages returns the handler for all paths outside the API. That handler checks logins itself.
 	Pages func(*Server) http.Handler
 
-	Node        Node                                    // for /readyz
-	Note        func() string                           // returns the second line of the answer to /readyz, or ""
-	Status      func() any                              // value of /status, encoded as JSON
-	Metrics     prometheus.Collector                    // for /metrics, which adds the metrics of the process
-	Bans        Bans                                    // for /v1/bans
-	Bridges     *bridge.Bridges                         // for /v1/bridges
-	Queues      Queues                                  // for /v1/queues
-	CancelTimer CancelTimer                             // for /v1/timers and /v1/claims
-	Quotas      Quotas                                  // for /v1/quotas
-	Cluster     *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
-	Members     func() MemberList                       // must be set if Cluster is
-	Changes     Changes                                 // for changing the members
-	Settings    Settings                                // for /v1/settings
-	Offloader   *drain.Offloader                        // for /v1/drain
-	Files       func() users.Files                      // for /v1/permissions
-	Clients     Clients                                 // for disconnecting clients
-	History     History                                 // for /v1/stream
-	Dial        func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
-	Users       Users                                   // for /v1/users
-	May         May                                     // for /v1/may
-	Level       Level                                   // for /v1/level
-	Found       func() ([]int, error)                   // for POST /v1/found; safe for concurrent use
-	Backup      Backup                                  // for /v1/backup
-	Tracer      *trace.Tracer                           // for /v1/traces
-	Graph       *graph.Recorder                         // must be set if Tracer is
-	Logger      *zap.Logger                             // nil: nothing is logged
+	Node      Node                                    // for /readyz
+	Note      func() string                           // returns the second line of the answer to /readyz, or ""
+	Status    func() any                              // value of /status, encoded as JSON
+	Metrics   prometheus.Collector                    // for /metrics, which adds the metrics of the process
+	Bans      Bans                                    // for /v1/bans
+	Bridges   *bridge.Bridges                         // for /v1/bridges
+	Queues    Queues                                  // for /v1/queues
+	Order     Order                                   // for /v1/timers, and /v1/retained with latest
+	Quotas    Quotas                                  // for /v1/quotas
+	Cluster   *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
+	Members   func() MemberList                       // must be set if Cluster is
+	Changes   Changes                                 // for changing the members
+	Settings  Settings                                // for /v1/settings
+	Offloader *drain.Offloader                        // for /v1/drain
+	Files     func() users.Files                      // for /v1/permissions
+	Clients   Clients                                 // for disconnecting clients
+	History   History                                 // for /v1/stream
+	Dial      func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
+	Users     Users                                   // for /v1/users
+	May       May                                     // for /v1/may
+	Level     Level                                   // for /v1/level
+	Found     func() ([]int, error)                   // for POST /v1/found; safe for concurrent use
+	Backup    Backup                                  // for /v1/backup
+	Tracer    *trace.Tracer                           // for /v1/traces
+	Graph     *graph.Recorder                         // must be set if Tracer is
+	Logger    *zap.Logger                             // nil: nothing is logged
 }
 
 // Backup writes a backup of the cluster. If it fails before it has written anything, the HTTP client receives the error.

@@ -46,6 +46,7 @@ type Publish struct {
 // Published is the result of publishing a message.
 type Published struct {
 	Index   uint64    `json:"index,omitzero" jsonschema:"the message's index in the stream, the same on all nodes"`
+	Number  uint32    `json:"number,omitzero" jsonschema:"tells apart messages with one index; the version is then INDEX.NUMBER"`
 	Time    time.Time `json:"time,omitzero" jsonschema:"the message's consensus time"`
 	Code    string    `json:"code,omitzero" jsonschema:"an error code; replaces index and time if this message of a bulk request was not ordered"`
 	Message string    `json:"message,omitzero" jsonschema:"why the message was not ordered"`
@@ -87,7 +88,7 @@ func (s *Server) publish(ctx context.Context, in *publication) (Published, error
 		return Published{}, badRequest("%v", err)
 	}
 	places, errs := s.publisher.send(ctx, s.link, packet)
-	return Published{Index: places[0].Index, Time: places[0].Time}, publishError(errs[0])
+	return Published{Index: places[0].Index, Number: places[0].Number, Time: places[0].Time}, publishError(errs[0])
 }
 
 func (s *Server) publishBulk(ctx context.Context, in *bulk) (_ []Published, err error) {
@@ -104,7 +105,7 @@ func (s *Server) publishBulk(ctx context.Context, in *bulk) (_ []Published, err 
 	}
 	results := make([]Published, len(packets))
 	for i, at := range places {
-		if results[i] = (Published{Index: at.Index, Time: at.Time}); errs[i] != nil {
+		if results[i] = (Published{Index: at.Index, Number: at.Number, Time: at.Time}); errs[i] != nil {
 			why := describe(publishError(errs[i]))
 			results[i].Code, results[i].Message = why.Code, why.Message
 		}
@@ -124,14 +125,11 @@ func publishError(err error) error {
 		}
 		return unmet
 	}
-	if refused.Reason != "" {
-		return refusal(http.StatusBadRequest, "REFUSED", "refused: %s (0x%02X): %s", refused.Code, byte(refused.Code), refused.Reason)
-	}
 	status := http.StatusBadRequest
 	if refused.Code == mqtt.QuotaExceeded {
 		status = http.StatusServiceUnavailable
 	}
-	return refusal(status, "REFUSED", "refused: %s (0x%02X)", refused.Code, byte(refused.Code))
+	return refusal(status, "REFUSED", "refused: %s (0x%02X)", cmp.Or(refused.Reason, refused.Code.String()), byte(refused.Code))
 }
 
 // packet converts the message to a PUBLISH. It refuses a message that is invalid in MQTT, since the broker would close the connection.
@@ -148,32 +146,32 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	default:
 		return p, errors.New("payload_encoding: want plain or base64")
 	}
+	if _, err := time.ParseDuration(cmp.Or(m.Delay, "0")); err != nil {
+		return p, errors.New("delay: want a duration such as 90s or 1h30m")
+	}
 	switch p.Forward, err = encodeProperties(&m.Properties); {
 	case err != nil:
 	case !topic.ValidName(m.Topic):
 		err = errors.New("topic: want 1 to 65,535 bytes without +, # and U+0000")
-	case strings.HasPrefix(m.Topic, "$foxmq/") && !topic.IsForm(m.Topic):
+	case m.isForPrograms():
 		err = errors.New("topic: topics below $foxmq/ are reserved for programs that embed a node")
 	case m.QoS > 2:
 		err = errors.New("qos: want 0, 1 or 2")
 	case !mqtt.FitsPayload(p.Forward, p.Payload):
 		err = errors.New("payload: want UTF-8, as payload_format_indicator says")
 	default:
-		err = m.instruct(&p)
+		err = (&client.Instructions{If: m.If, Once: m.Once, Delay: m.Delay, At: m.At, Timer: m.Timer, Cancel: m.Cancel}).AddTo(&p)
 	}
 	return p, err
 }
 
-// instruct adds the message's conditions, ID and timer to its packet.
-func (m *Publish) instruct(p *mqtt.Publish) (err error) {
-	in := client.Instructions{If: m.If, Once: m.Once, At: m.At, Timer: m.Timer, Cancel: m.Cancel}
-	if in.Delay, err = time.ParseDuration(cmp.Or(m.Delay, "0")); err != nil {
-		return errors.New("delay: want a duration such as 90s or 1h30m")
+// isForPrograms reports whether the message would be published below $foxmq/. The broker allows that on the API's connection.
+func (m *Publish) isForPrograms() bool {
+	name := m.Topic
+	if rest, delayed := strings.CutPrefix(name, topic.DelayPrefix); delayed {
+		_, name, _ = strings.Cut(rest, "/")
 	}
-	if m.Delay != "" && in.Delay == 0 {
-		in.Delay = time.Nanosecond // 0 would mean that there is no timer
-	}
-	return in.AddTo(p)
+	return strings.HasPrefix(name, topic.ProgramPrefix) && !topic.IsForm(name)
 }
 
 // encodeProperties checks properties and returns them in MQTT's encoding.

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/admin/tokens"
-	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
-	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 type topicPath struct {
@@ -19,7 +17,7 @@ type topicPath struct {
 
 type retainedRead struct {
 	topicPath
-	Latest bool `query:"latest" jsonschema:"wait until this node has all that any node has acknowledged, as foxmq get does"`
+	Latest bool `query:"latest" jsonschema:"first wait for every message that any node has acknowledged, as foxmq get does"`
 }
 
 func (s *Server) retainedRoutes() []route {
@@ -43,13 +41,11 @@ func (s *Server) listTopics(ctx context.Context, q *inspect.TopicQuery) (inspect
 }
 
 func (s *Server) readRetained(ctx context.Context, in *retainedRead) (inspect.Message, error) {
-	if in.Latest && s.cfg.Dial != nil && topic.ValidName(in.Topic) && client.CheckReadable(in.Topic) == nil {
+	if in.Latest && s.cfg.Order != nil {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 		defer cancel()
-		reader := client.Reader{Link: s.link}
-		defer reader.Close()
-		if _, err := reader.Read(ctx, in.Topic, 0); err != nil { // afterwards this node's state is at least as new as the snapshot
-			return inspect.Message{}, fmt.Errorf("cannot tell the latest message: %w", err)
+		if _, err := s.cfg.Order(ctx, &replica.Tick{}); err != nil { // the Tick follows every message that was acknowledged before
+			return inspect.Message{}, notOrdered(err)
 		}
 	}
 	return s.showRetained(ctx, &in.topicPath)

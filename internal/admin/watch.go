@@ -56,11 +56,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	if q.Retained {
 		filter.RetainHandling = 0
 	}
-	wanted := client.Feed{Filters: []mqtt.Subscription{filter}, Positions: true}
-	if q.Sender {
-		wanted.Properties = wanted.Properties.Add(client.SenderProperty, "1")
-	}
-	feed := client.NewSubscriber(s.link(), wanted)
+	feed := client.NewSubscriber(s.link(), client.Feed{Filters: []mqtt.Subscription{filter}, Positions: true, Senders: q.Sender})
 	defer feed.Close()
 	select {
 	case <-feed.Ready():
@@ -103,7 +99,7 @@ func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscr
 			return err
 		}
 		if m.Ack(); count < q.Rate {
-			data, _ := json.Marshal(q.show(&m.Publish)) // a Message can always be encoded
+			data, _ := json.Marshal(q.show(m)) // a Message can always be encoded
 			fmt.Fprintf(w, "data: %s\n\n", data)
 		}
 	}
@@ -113,17 +109,13 @@ func watchSecond(ctx context.Context, w http.ResponseWriter, feed *client.Subscr
 	return nil
 }
 
-func (q *watchQuery) show(p *mqtt.Publish) inspect.Message {
-	var from *client.Sender
-	if q.Sender {
-		from = client.TakeSender(p)
-	}
+func (q *watchQuery) show(p *client.Received) inspect.Message {
 	f, _ := mqtt.ParseForward(p.Forward) // the decoder has checked the properties
 	at := client.TakePosition(&f)
 	shown := q.Show(&replica.Message{Topic: p.Topic, Payload: p.Payload, Properties: f.Append(nil), Expiry: p.Expiry, Retain: p.Retain})
 	shown.Index, shown.Time = at.Index, at.Time
-	if from != nil {
-		shown.From, shown.FromUser = from.ClientID, from.User
+	if p.Sender != nil {
+		shown.From, shown.FromUser = p.Sender.ClientID, p.Sender.User
 	}
 	return shown
 }

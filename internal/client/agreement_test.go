@@ -81,7 +81,7 @@ func scripted(connack mqtt.UserProperties, serve func(p mqtt.Packet, reply func(
 func TestAServerWithoutLevelIsRefused(t *testing.T) {
 	link := scripted(nil, func(mqtt.Packet, func(mqtt.Packet)) {})
 	link.Retry = func(error, bool) bool { return false }
-	_, claimed := client.Acquire(within(t), link, "a", nil, nil)
+	_, claimed := client.Acquire(within(t), link, "a", nil, func() {})
 	_, read := (&client.Reader{Link: func() client.Link { return link }}).Read(within(t), "a", 0)
 	link.Options.Agreement = true
 	_, sent := publisher(t, link).Send(within(t), mqtt.Publish{Topic: "a"})
@@ -111,7 +111,7 @@ func TestAHolderGivesUpWithinItsLeaseAndKeepsTheSocket(t *testing.T) {
 				}
 			}
 		})
-		claim, err := client.Acquire(t.Context(), link, "a", nil, nil)
+		claim, err := client.Acquire(t.Context(), link, "a", nil, func() {})
 		if err != nil || claim.Token != 7 {
 			t.Fatal(claim, err)
 		}

@@ -43,7 +43,7 @@ const (
 	takenOverPause = time.Second
 )
 
-// NewElection returns an Election that uses the topic for its election.
+// NewElection returns an Election that is held on the topic.
 func NewElection(topic string) *Election { return &Election{topic: topic, holder: rand.Text()} }
 
 // will returns the will that marks the session as free. The server does not publish it while another connection has the session.
@@ -65,15 +65,7 @@ func (e *Election) release(conn *Client) {
 
 // await returns when this client has won the election. The parameter "reached" is true if an earlier connection to the server succeeded.
 func (e *Election) await(ctx context.Context, link *Link, reached bool) error {
-	for backoff := (pace.Backoff{Min: shortestPause, Max: longestPause}); ; {
-		err := e.watch(ctx, link)
-		if err == nil || ctx.Err() != nil || isPermanent(err, reached) {
-			return err
-		}
-		if !pace.Sleep(ctx, backoff.Next()) {
-			return ctx.Err()
-		}
-	}
+	return link.attempt(ctx, func() (bool, error) { return reached, e.watch(ctx, link) })
 }
 
 // backOff pauses after a connection that lasted for the time "connected" has ended. It returns false if ctx ends.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -20,95 +21,80 @@ const ResendWindow = 100 * time.Second
 
 // Instructions tell the cluster whether and when to publish a message. Each field is a user property, such as foxmq-if.
 type Instructions struct {
-	If            []string
-	Once          string
-	Delay         time.Duration
-	At            time.Time
-	Timer, Cancel string
+	If                         []string
+	Once, Delay, Timer, Cancel string
+	At                         time.Time
 }
 
 // IsZero reports whether there is no instruction.
 func (in *Instructions) IsZero() bool {
-	return len(in.If) == 0 && in.Once == "" && in.Delay == 0 && in.At.IsZero() && in.Timer == "" && in.Cancel == ""
+	return len(in.If) == 0 && cmp.Or(in.Once, in.Delay, in.Timer, in.Cancel) == "" && in.At.IsZero()
 }
 
 // AddTo adds the instructions to a packet's properties. It checks only that MQTT can express them; the server checks the rest.
 func (in *Instructions) AddTo(p *mqtt.Publish) (err error) {
-	all := mqtt.UserProperties(slices.Clip(p.Forward))
+	p.Forward = slices.Clip(p.Forward)
 	add := func(name, value string, set bool) {
-		switch {
-		case !set:
-		case len(value) > math.MaxUint16 || !mqtt.CheckForward(mqtt.UserProperties(nil).Add(name, value)):
+		if len(value) > math.MaxUint16 || !mqtt.CheckForward(mqtt.UserProperties(nil).Add(name, value)) {
 			err = fmt.Errorf("%s: want at most 65,535 bytes of UTF-8 without U+0000", name)
-		default:
-			all = all.Add(name, value)
+		} else if set {
+			p.Forward = mqtt.UserProperties(p.Forward).Add(name, value)
 		}
 	}
 	for _, condition := range in.If {
 		add("foxmq-if", condition, true)
 	}
 	add("foxmq-once", in.Once, in.Once != "")
-	add("foxmq-delay", in.Delay.String(), in.Delay != 0)
+	add("foxmq-delay", in.Delay, in.Delay != "")
 	add("foxmq-at", in.At.UTC().Format(time.RFC3339Nano), !in.At.IsZero())
 	add("foxmq-timer", in.Timer, in.Timer != "")
 	add("foxmq-cancel", in.Cancel, in.Cancel != "")
-	p.Forward = all
 	return err
 }
 
-// resending is what a Publisher must know to resend a message with instructions.
+// resending decides whether a Publisher may resend a message with a condition or an ID, and what a refusal then means.
 type resending struct {
-	instructed bool
-	until      time.Time // the end of ResendWindow; zero without foxmq-once
-	unknown    bool      // an earlier attempt may have taken effect
+	conditional bool
+	until       time.Time // the end of ResendWindow; zero without an ID
+	unknown     bool      // an earlier attempt may have taken effect
 }
 
 func resendingOf(p *mqtt.Publish) (r resending) {
-	if !bytes.Contains(p.Forward, []byte("foxmq-")) {
-		return r
-	}
-	f, _ := mqtt.ParseForward(p.Forward) // the server refuses invalid properties
-	if r.instructed = property(f.UserProperties, "foxmq-if") != ""; property(f.UserProperties, "foxmq-once") != "" {
-		r.instructed, r.until = true, time.Now().Add(ResendWindow)
+	if bytes.Contains(p.Forward, []byte("foxmq-")) {
+		f, _ := mqtt.ParseForward(p.Forward) // the server refuses invalid properties
+		r.conditional = property(f.UserProperties, "foxmq-if") != ""
+		if property(f.UserProperties, "foxmq-once") != "" {
+			r.conditional, r.until = true, time.Now().Add(ResendWindow)
+		}
 	}
 	return r
 }
 
-// expired reports whether another attempt could take effect a second time, although the message has an ID.
+// expired reports whether the cluster may have forgotten the message's ID, so that another attempt could take effect a second time.
 func (r *resending) expired() bool {
 	return r.unknown && !r.until.IsZero() && time.Now().After(r.until)
 }
 
-// misleads reports whether a refusal could hide that an earlier attempt took effect. A condition can fail against that very attempt, unless
-// the cluster still remembers the message's ID.
+// misleads reports whether an earlier attempt may have taken effect although this one was refused. Only a failed condition rules that out,
+// and only while the cluster remembers the message's ID: otherwise the condition may have failed because of the earlier attempt.
 func (r *resending) misleads(refused *RefusedError) bool {
-	return r.instructed && r.unknown && (refused.Failed == "" || !time.Now().Before(r.until))
+	return r.conditional && r.unknown && (refused.Failed == "" || !time.Now().Before(r.until))
 }
 
 // Sender names the publisher of a message.
 type Sender struct{ User, ClientID string }
 
-// SenderProperty, with the value 1, makes the messages of a SUBSCRIBE name their senders.
-const SenderProperty = "foxmq-sender"
+// senderProperty, with the value 1, makes the messages of a SUBSCRIBE name their senders.
+const senderProperty = "foxmq-sender"
 
-// TakeSender removes the user properties that name a message's sender, and returns the sender, or nil. Only with SenderProperty do they
-// come from the server.
-func TakeSender(p *mqtt.Publish) *Sender {
-	var s Sender
-	found := false
-	p.Forward = mqtt.CutUserProperties(p.Forward, func(name, value string) bool {
-		switch name {
-		case "foxmq-sender-user":
-			s.User, found = value, true
-		case "foxmq-sender-client":
-			s.ClientID = value
-		default:
-			return false
-		}
-		return true
+// takeSender moves the sender from the user properties to r.Sender. Without senderProperty, a publisher could have forged these.
+func (r *Received) takeSender() {
+	found := map[string]string{}
+	r.Forward = mqtt.CutUserProperties(r.Forward, func(name, value string) bool {
+		found[name] = value
+		return name == "foxmq-sender-user" || name == "foxmq-sender-client"
 	})
-	if !found {
-		return nil
+	if user, ok := found["foxmq-sender-user"]; ok {
+		r.Sender = &Sender{user, found["foxmq-sender-client"]}
 	}
-	return &s
 }

@@ -15,10 +15,10 @@ import (
 // maxIdle is how many connections a Reader keeps for later reads.
 const maxIdle = 8
 
-// Reader reads retained messages linearizably: a read sees every write that was acknowledged before it began, on any node. Each read has a
-// connection to itself.
+// Reader reads retained messages linearizably: a read sees every write that was acknowledged before it began, on any node. Concurrent reads
+// use separate connections.
 type Reader struct {
-	Link func() Link // returns how to make a further connection; each needs its own client id
+	Link func() Link // called for each read; concurrent reads need different client ids
 
 	mu     sync.Mutex
 	idle   []*reading // guarded by mu
@@ -31,8 +31,8 @@ type reading struct {
 	complete chan struct{} // capacity 1: the snapshot's marker has arrived
 
 	mu    sync.Mutex
-	id    uint32                  // the present read's subscription identifier, which tells its messages from earlier ones; guarded by mu
-	found map[string]mqtt.Publish // by topic; nil outside a read; guarded by mu
+	id    uint32               // the subscription identifier, which tells this read's messages from those of earlier reads; guarded by mu
+	found map[string]*Received // by topic; nil outside a read; guarded by mu
 }
 
 // CheckReadable refuses a filter whose subscription would take messages or a claim away from others.
@@ -43,51 +43,44 @@ func CheckReadable(filter string) error {
 	return nil
 }
 
-// Read returns the retained messages that match a filter, sorted by topic, with their positions and senders among the properties.
-func (r *Reader) Read(ctx context.Context, filter string, qos byte) (found []mqtt.Publish, err error) {
+// Read returns the retained messages that match a filter, sorted by topic, with their positions and senders. They need no Ack.
+func (r *Reader) Read(ctx context.Context, filter string, qos byte) (found []*Received, err error) {
 	if err := CheckReadable(filter); err != nil {
 		return nil, err
 	}
-	if c := r.take(); c != nil {
-		if found, err = c.read(ctx, filter, qos); err == nil {
-			r.keep(c)
-			return found, nil
-		}
-		c.conn.Close() // it may have been lost while it was idle, so a new connection decides
-	}
 	link := r.Link()
-	o := link.Options
-	o.Agreement, o.Ping, o.ManualAck = true, true, true
-	c := &reading{}
-	o.onMessage = c.receive
 	err = link.attempt(ctx, func() (_ bool, err error) {
-		c.complete = make(chan struct{}, 1)
-		if c.conn, err = link.connect(ctx, &o); err != nil {
-			return false, err
+		c := r.take()
+		if c == nil {
+			c = &reading{complete: make(chan struct{}, 1)}
+			o := link.Options
+			o.Agreement, o.Ping, o.ManualAck, o.onMessage = true, true, true, c.receive
+			if c.conn, err = link.connect(ctx, &o); err != nil {
+				return false, err
+			}
 		}
-		if found, err = c.read(ctx, filter, qos); err != nil {
-			c.conn.leave()
-		}
+		found, err = c.read(ctx, filter, qos)
+		r.put(c, err == nil)
 		return false, err
 	})
-	if err == nil {
-		r.keep(c)
-	}
 	return found, err
 }
 
+// take removes and returns an idle connection that is still open, or nil.
 func (r *Reader) take() (c *reading) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.idle = slices.DeleteFunc(r.idle, func(c *reading) bool { return c.conn.Err() != nil })
 	if last := len(r.idle) - 1; last >= 0 {
 		c, r.idle = r.idle[last], r.idle[:last]
 	}
 	return c
 }
 
-func (r *Reader) keep(c *reading) {
+// put keeps a connection for later reads, or closes it.
+func (r *Reader) put(c *reading, reusable bool) {
 	r.mu.Lock()
-	kept := !r.closed && len(r.idle) < maxIdle
+	kept := reusable && !r.closed && len(r.idle) < maxIdle
 	if kept {
 		r.idle = append(r.idle, c)
 	}
@@ -108,14 +101,14 @@ func (r *Reader) Close() {
 }
 
 // read subscribes, collects messages up to the snapshot's marker, and unsubscribes.
-func (c *reading) read(ctx context.Context, filter string, qos byte) ([]mqtt.Publish, error) {
+func (c *reading) read(ctx context.Context, filter string, qos byte) ([]*Received, error) {
 	const maxID = 1<<28 - 1
-	found := map[string]mqtt.Publish{}
+	found := map[string]*Received{}
 	c.mu.Lock()
 	c.id, c.found = c.id%maxID+1, found
 	p := &mqtt.Subscribe{
 		SubscriptionID: c.id, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: qos, RetainAsPublished: true}},
-		UserProperties: mqtt.UserProperties(nil).Add("foxmq-snapshot", "1").Add(SenderProperty, "1"),
+		UserProperties: mqtt.UserProperties(nil).Add("foxmq-snapshot", "1").Add(senderProperty, "1"),
 	}
 	c.mu.Unlock()
 	if err := c.conn.SubscribeTo(ctx, p); err != nil {
@@ -128,7 +121,7 @@ func (c *reading) read(ctx context.Context, filter string, qos byte) ([]mqtt.Pub
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	byTopic := func(a, b mqtt.Publish) int { return strings.Compare(a.Topic, b.Topic) }
+	byTopic := func(a, b *Received) int { return strings.Compare(a.Topic, b.Topic) }
 	return slices.SortedFunc(maps.Values(found), byTopic), c.conn.Unsubscribe(ctx, filter)
 }
 
@@ -149,6 +142,7 @@ func (c *reading) receive(conn *Client, p *mqtt.Publish) {
 		delete(c.found, p.Topic)
 	default:
 		p.SubscriptionIDs = nil
-		c.found[p.Topic] = *p
+		c.found[p.Topic] = &Received{Publish: *p}
+		c.found[p.Topic].takeSender()
 	}
 }

@@ -27,6 +27,8 @@ type Feed struct {
 	// Positions asks for each message's stream position, in the user properties foxmq-index and foxmq-time. If the server does not support
 	// that, messages come without these properties.
 	Positions bool
+	// Senders asks for Received.Sender.
+	Senders bool
 	// From is where in the history to begin, as a value of the user property foxmq-from. It implies Positions. If it is empty, only new
 	// messages are received.
 	From string
@@ -71,7 +73,8 @@ type Subscriber struct {
 // Received is a message that a Subscriber has received. The caller of Next owns it.
 type Received struct {
 	mqtt.Publish
-	Gap bool // messages before it may be missing
+	Sender *Sender // nil if it is unknown or was not asked for
+	Gap    bool    // messages before it may be missing
 
 	subscriber *Subscriber
 	conn       *Client // the connection to acknowledge it on, or nil; guarded by subscriber.mu
@@ -271,6 +274,9 @@ func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 
 // push queues a message. The caller holds mu.
 func (s *Subscriber) push(r *Received) {
+	if s.feed.Senders {
+		r.takeSender()
+	}
 	r.Gap, s.gap = s.gap, false
 	s.queue = append(s.queue, r)
 	s.bytes += len(r.Payload)
@@ -367,7 +373,11 @@ func (r *Received) answer(code mqtt.ReasonCode) {
 
 // subscribe sends a SUBSCRIBE and waits for the answer.
 func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
-	p := &mqtt.Subscribe{SubscriptionID: s.feed.ID, Subscriptions: slices.Clone(s.feed.Filters), UserProperties: s.feed.Properties}
+	properties := slices.Clip(s.feed.Properties)
+	if s.feed.Senders {
+		properties = properties.Add(senderProperty, "1")
+	}
+	p := &mqtt.Subscribe{SubscriptionID: s.feed.ID, Subscriptions: slices.Clone(s.feed.Filters), UserProperties: properties}
 	if s.feed.From != "" {
 		p.UserProperties = s.addStart(slices.Clip(p.UserProperties))
 	}
@@ -382,7 +392,7 @@ func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	err := c.SubscribeTo(ctx, p)
 	var refused *RefusedError
 	if s.feed.Positions && s.feed.From == "" && errors.As(err, &refused) && refused.Code == mqtt.ImplementationSpecificError {
-		p.UserProperties = s.feed.Properties // retry without positions: an older cluster refuses them for persistent sessions
+		p.UserProperties = properties // retry without positions: an older cluster refuses them for persistent sessions
 		err = c.SubscribeTo(ctx, p)
 	}
 	if err != nil {

@@ -25,6 +25,8 @@ func TestAgreement(t *testing.T) {
 	equal(t, "the refusal", unmet.Failed+" "+unmet.Version, "absent "+version)
 	b.expect("POST /v1/publish", `{"topic": "bid", "if": ["perhaps"]}`, 400, "want absent")
 	b.expect("POST /v1/publish", `{"topic": "bid", "delay": "soon"}`, 400, "delay: want")
+	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/$foxmq/durable/a", "payload": "free"}`, 400, "reserved for programs")
+	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/a"}`, 200, "")
 	b.expect("GET /v1/retained/none?latest=true", "", 404, "")
 	if m := b.watch("filter=bid&retained=true&sender=true")(); !strings.HasPrefix(m.From, inspect.OwnClients) || m.Properties.User != nil {
 		t.Errorf("with its sender: %+v", m)

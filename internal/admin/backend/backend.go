@@ -44,15 +44,15 @@ func (p *Parts) Configure(cfg *admin.Config) {
 	cfg.Bans, cfg.Clients, cfg.Queues, cfg.Quotas = bans{p}, clients{p}, workQueues{p}, quotas{p}
 	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers}, p.Users.Files, p.may
 	cfg.Level, cfg.Found, cfg.Changes = levels{p}, p.Node.Found, changes{p}
-	cfg.History, cfg.Backup = keptStream{p}, p.backup
-	cfg.CancelTimer = p.cancelTimer
+	cfg.History, cfg.Backup, cfg.Order = keptStream{p}, p.backup, p.orderAtShares
 }
 
-func (p *Parts) cancelTimer(ctx context.Context, id uint64) (replica.Outcome, error) {
+// orderAtShares implements admin.Order.
+func (p *Parts) orderAtShares(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
 	if p.Node.Node().Level() < level.Shares {
-		return replica.Unknown, nil // there are no timers yet
+		return 0, fmt.Errorf("%w: this needs machine level %d; see `foxmq level`", admin.ErrLevel, level.Shares)
 	}
-	return p.order(ctx, &replica.CancelTimer{ID: id})
+	return p.order(ctx, cmd)
 }
 
 // order submits a command to the cluster's consensus, and returns its outcome once this node has applied it.

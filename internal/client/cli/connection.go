@@ -30,6 +30,7 @@ type Connection struct {
 	Properties Properties
 	Topic      string // the topic in the URL of -L, or ""
 	Quiet      bool
+	MustFinish bool // scripts take the exit code 0 for a result, such as a won bid, so an interruption is an error
 
 	settings settings
 	login    login

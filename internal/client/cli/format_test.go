@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -12,7 +13,7 @@ import (
 
 func message(payload string) *Message {
 	return &Message{
-		Publish: &mqtt.Publish{Topic: "a/b", Payload: []byte(payload)}, Index: 42,
+		Received: &client.Received{Publish: mqtt.Publish{Topic: "a/b", Payload: []byte(payload)}}, Index: 42,
 		Time: time.Date(2026, 1, 2, 3, 4, 5, 6000, time.FixedZone("", 3600)),
 	}
 }

@@ -63,9 +63,6 @@ func (p *Printer) Ready(terminal bool) (err error) {
 func (p *Printer) Append(dst []byte, m *Message) []byte {
 	p.number++
 	m.Number, m.Safe = p.number, p.safe
-	if p.Sender {
-		m.Sender = client.TakeSender(m.Publish)
-	}
 	if len(m.Payload) == 0 && p.format == "" && !p.json && !p.Order && !p.Sender { // treat an empty payload as mosquitto_sub does
 		if !p.verbose || p.noEnd {
 			return dst
@@ -81,19 +78,17 @@ func (p *Printer) Append(dst []byte, m *Message) []byte {
 
 // Message is a message to be printed.
 type Message struct {
-	*mqtt.Publish
+	*client.Received
 	Time   time.Time // when the message was ordered if Index is set, otherwise when it arrived
 	Index  uint64    // its index in the stream; 0 if unknown
 	Within uint64    // tells apart messages with the same Index
 	Number int       // counts the printed messages, from 1
 	Safe   bool      // escape characters that could control a terminal
-
-	Sender *client.Sender // nil if unknown
 }
 
 // NewMessage wraps a message that has just arrived. If "positions" is true, it reads the stream position from the user properties.
-func NewMessage(p *mqtt.Publish, positions bool) *Message {
-	m := &Message{Publish: p, Time: time.Now()}
+func NewMessage(r *client.Received, positions bool) *Message {
+	m := &Message{Received: r, Time: time.Now()}
 	if !positions {
 		return m
 	}

@@ -31,10 +31,10 @@ type Claim struct {
 }
 
 // Acquire waits in line for a name until it holds it, or ctx ends. If the connection is lost meanwhile, it gets in line again. The
-// properties are those of the SUBSCRIBE. The function onWaiting, which may be nil, is called when the client has to wait. The caller must
-// release the claim, also after it was lost.
+// properties are those of the SUBSCRIBE. The function onWaiting is called when the client has to wait. The caller must release the claim,
+// also after it was lost.
 func Acquire(ctx context.Context, link Link, name string, properties mqtt.UserProperties, onWaiting func()) (c *Claim, err error) {
-	if !topic.ValidName(name) || !topic.ValidName(topic.ClaimPrefix+name) {
+	if name == "" || !topic.ValidName(topic.ClaimPrefix+name) {
 		return nil, fmt.Errorf("claim %.100q: want a name such as leader or task/7, without + and #", name)
 	}
 	err = link.attempt(ctx, func() (bool, error) {
@@ -54,16 +54,13 @@ func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserPro
 	o := link.Options
 	o.Agreement, o.ManualAck = true, true // messages of a resumed session stay unacknowledged
 	o.OnMessage = func(p *mqtt.Publish) {
-		var notice struct {
-			State string `json:"state"`
-			Token uint64 `json:"token"`
-		}
+		var notice struct{ Token uint64 } // 0 while the client waits
 		switch {
 		case p.Topic != c.filter || json.Unmarshal(p.Payload, &notice) != nil:
-		case notice.State == "held" && len(held) == 0:
-			held <- notice.Token
-		case notice.State == "waiting" && onWaiting != nil:
+		case notice.Token == 0:
 			onWaiting()
+		case len(held) == 0:
+			held <- notice.Token
 		}
 	}
 	if c.conn, err = link.connect(ctx, &o); err != nil {
@@ -92,9 +89,9 @@ func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserPro
 	return err
 }
 
-// watch pings the server, and returns why the claim cannot be trusted any more. It gives up one keep alive after sending the last ping that
-// was answered, which is half of the lease. It leaves the connection open, since closing it would hand the name over at once, before the
-// holder has stopped its work.
+// watch pings the server until the claim can no longer be trusted, and returns the reason. It gives up one keep alive after sending the last
+// ping that was answered, so half of the lease is left. It leaves the connection open: closing it would hand the name over at once, before
+// the holder has stopped its work.
 func (c *Claim) watch() error {
 	interval := c.conn.interval()
 	for confirmed := time.Now(); ; {
