@@ -73,7 +73,7 @@ func newBridgeApply() *cobra.Command {
 func newBridgeConfig() *cobra.Command {
 	return newAdminCommand(&cobra.Command{
 		Use:   "config",
-		Short: "Print the cluster's bridges as a " + spec.File,
+		Short: "Print the configuration of the cluster's bridges, in the format of " + spec.File,
 		Args:  arguments(0, 0),
 	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var answer admin.BridgeConfig
@@ -118,7 +118,7 @@ func newBridgeSkip() *cobra.Command {
 	})
 	cmd.Flags().Uint64Var(&to, "to", 0, "skip everything before this `index`")
 	cmd.Flags().BoolVar(&all, "all", false, "skip all unsent messages")
-	cmd.Flags().BoolVar(&refused, "refused", false, "remove the messages that were refused and set aside")
+	cmd.Flags().BoolVar(&refused, "refused", false, "delete the stored messages that the bridge could not deliver (see foxmq bridge refused)")
 	return cmd
 }
 

@@ -84,7 +84,7 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	link.Options.Agreement = !p.instructions.IsZero()
 	p.connection.MustFinish = link.Options.Agreement
 	if link.Options.Positions = p.Order; p.Order && (p.QoS == 0 || link.Options.Version != mqtt.V5) {
-		return usagef("--order needs MQTT 5 and -q 1 or 2, because the place comes with the acknowledgement")
+		return usagef("--order needs MQTT 5 and -q 1 or 2, because the position comes with the acknowledgement")
 	}
 	messages, err := p.messages(cmd, args)
 	if err != nil {
