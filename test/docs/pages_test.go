@@ -59,6 +59,7 @@ func TestBrokenPagesFail(t *testing.T) {
 	}
 	for _, c := range []struct{ page, want string }{
 		{"```sh\nfoxmq verson\ntrue\n```", "failed: foxmq verson"},
+		{"```sh\nfoxmq verson | cat\ntrue\n```", "a command has failed"},
 		{"```sh fails\nfoxmq version\n```", "should fail"},
 		{"```sh\nfoxmq version\n```\n```output\nmosquitto …\n```", "lacks the line"},
 		{"```sh background\nfalse\n```", "ended with status 1"},
@@ -147,7 +148,7 @@ func (s *sandbox) playCommands(b *block) error {
 	if b.has("on") {
 		commands = nil
 		for host := range strings.SplitSeq(b.options["on"], ",") {
-			commands = append(commands, fmt.Sprintf("ssh %s bash -e %s", host, path))
+			commands = append(commands, fmt.Sprintf("ssh %s bash -e -o pipefail %s", host, path))
 		}
 	}
 	for _, command := range commands {

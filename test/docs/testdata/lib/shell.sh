@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sets up the shell in which a page runs. It is sourced in new namespaces, at the top of the repository.
 # Arguments: the directory shared with the test, and the foxmq program.
-set -eE
+set -eE -o pipefail
 
 # A failing command ends the shell; say which one it was.
 trap 'case $- in *e*) echo "failed: $BASH_COMMAND" >&2 ;; esac' ERR
