@@ -9,7 +9,8 @@
 #   kubectl create secret generic foxmq-secrets --from-file=foxmq.d/secrets
 #   kubectl create secret generic foxmq-authorities --from-file=foxmq.d/authorities
 #
-# Clients connect to the service foxmq, port 1883. For another number of nodes change the address book and `replicas`.
+# Clients connect to the service foxmq, port 1883. To start with another number of nodes, change the address book and `replicas`.
+# To scale a running cluster, see docs/reference/members.md.
 apiVersion: v1
 kind: Service
 metadata:
