@@ -73,9 +73,9 @@ type client struct {
 	gapless         atomic.Bool // the client reads the history and must miss nothing: a full queue disconnects it, even at QoS 0
 	isWorker        atomic.Bool // the client has received jobs from a work queue
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
+	wantsSenders    atomic.Bool // the connection, or the session that it has resumed, has asked for senders
 
-	unorderedSnapshots atomic.Int32             // size of the local snapshots that wait to be ordered
-	claiming           atomic.Pointer[claiming] // nil until the client subscribes to a claim
+	claiming atomic.Pointer[claiming] // nil until the client subscribes to a claim
 
 	received, sent traffic
 	dropped        atomic.Uint64 // messages that were dropped because the client's queue was full

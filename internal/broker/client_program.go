@@ -159,29 +159,28 @@ func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
 // orderTime converts a consensus time. The result is the same on all nodes, whatever their clocks show.
 func orderTime(at int64) time.Time { return time.Unix(0, at).UTC() }
 
-// notOrdered tells the message tracer and the embedding program that a publish was refused, or repeats an earlier one. Only the goroutine
-// that reads the client's connection calls it.
-func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) {
-	traceRefused(token, code)
-	if in := instructedBy(token); in != nil {
+// notOrdered is reportUnordered for the goroutine that reads the client's connection.
+func (u *publisher) notOrdered(token replica.Token, code mqtt.ReasonCode) mqtt.ReasonCode {
+	if _, p := trackedBy(token); p != nil || instructedBy(token) != nil {
 		u.client.source.Pause()
-		u.client.tellUnordered(in, code)
 	}
-	if _, p := trackedBy(token); p != nil {
-		u.client.source.Pause()
-		u.reportRefusal(token, code)
-	}
+	return u.reportUnordered(token, code)
 }
 
-// reportRefusal tells the program that a publish will not be ordered. It waits for the apply goroutine, so never call it from there.
-func (u *publisher) reportRefusal(token replica.Token, code mqtt.ReasonCode) {
+// reportUnordered tells the message tracer and the embedding program that a publish was refused, or repeats an earlier one. It returns the
+// code for the acknowledgement. It waits for the apply goroutine, so never call it from there.
+func (u *publisher) reportUnordered(token replica.Token, code mqtt.ReasonCode) mqtt.ReasonCode {
 	to := publishResult{code: code}
-	if in := instructedBy(token); in != nil && in.verdict.at.index > 0 { // it repeats a message whose ID is remembered
-		to.index, to.number, to.at = in.verdict.at.index, in.verdict.at.number, orderTime(in.verdict.at.time)
+	if in := instructedBy(token); in != nil {
+		if u.client.decideUnordered(in, code); in.verdict.at.index > 0 {
+			to = publishResult{mqtt.Success, in.verdict.at.index, in.verdict.at.number, orderTime(in.verdict.at.time)}
+		}
 	}
+	traceRefused(token, to.code)
 	if f, p := trackedBy(token); p != nil && p.setResult(f, to) {
 		_ = u.client.broker.config.State.Do(func(*replica.Machine) { p.reportResults() }) // fails only if the node has stopped
 	}
+	return to.code
 }
 
 // codeOf returns the reason code of an error that refused a publish and ends the connection.

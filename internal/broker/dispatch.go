@@ -54,18 +54,18 @@ type routes struct {
 	snapshots     int32                   // chunks of snapshots that wait for their markers; meanwhile no message may be left out
 	readsHistory  bool                    // a historyReader is running
 	woken         bool                    // the client is in dispatcher.woken
-	wantsSenders  bool                    // a SUBSCRIBE of this connection had foxmq-sender
 	hit           hit
 }
 
 // hit collects a client's subscriptions that match the current message.
 type hit struct {
-	serial    uint64
-	qos       byte
-	retain    bool // some subscription has Retain As Published
-	additions      // those of all the subscriptions
-	gotEarly  bool // some subscription got the message early, before it was ordered
-	ids       []uint32
+	serial   uint64
+	qos      byte
+	retain   bool // some subscription has Retain As Published
+	order    bool // some subscription wants the message's position in the stream
+	sender   bool // some subscription wants the message's sender
+	gotEarly bool // some subscription got the message early, before it was ordered
+	ids      []uint32
 }
 
 // The clients' writer goroutines are woken whenever dispatcher.work reaches wakeEvery, so that they keep up with a long batch of results.
@@ -247,20 +247,20 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 	if m.HasExpiry {
 		e.Expires = now + int64(m.Expiry)*second
 	}
-	var extended [4][]byte // the message's properties for each combination of additions
+	var positioned []byte // the message's properties with its position added
 	for _, c := range d.hits {
 		h := &c.routes.hit
 		if h.gotEarly && c.routes.snapshots == 0 { // a snapshot needs the message in its place
 			continue
 		}
 		var properties []byte
-		if i := h.index(); i > 0 {
-			if extended[i] == nil {
-				extended[i] = h.properties(m, at)
+		if h.order {
+			if positioned == nil {
+				positioned = at.properties(m)
 			}
-			properties = extended[i]
+			properties = positioned
 		}
-		e.Message.extras, e.QoS, e.Retain = extras(h.ids, properties), min(h.qos, m.QoS), m.Retain && h.retain
+		e.Message.extras, e.QoS, e.Retain = extras(h.ids, properties, h.sender), min(h.qos, m.QoS), m.Retain && h.retain
 		if e.Size = e.Message.size(); c.outbox.accepts(&e, at.index) {
 			c.outbox.push(&e)
 			d.work++

@@ -37,6 +37,7 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 		return nil
 	}
 	c.checkDeliveries.Store(stored.Present)
+	c.wantsSenders.Store(stored.Senders)
 	now := d.broker.elapsed()
 	entries := make([]session.Entry[outgoing], 0, len(stored.Unfinished))
 	paused := stored.Paused
@@ -60,7 +61,8 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 func (d *dispatcher) deliveryEntry(c *client, delivery *replica.Delivery, now int64) session.Entry[outgoing] {
 	m := delivery.Message
 	expires := d.clock.expires(m, delivery.Time, now)
-	e := entry(outgoing{message: m, extras: extras(delivery.IDs, c.propertiesFor(delivery))}, delivery.QoS, expires)
+	sender := delivery.Sender || m.Direct && c.wantsSenders.Load() // a direct message has no subscription that could ask
+	e := entry(outgoing{message: m, extras: extrasOf(delivery, sender)}, delivery.QoS, expires)
 	e.Retain = delivery.Retain
 	e.Number, e.Numbered = delivery.Number, delivery.QoS > 0
 	return e

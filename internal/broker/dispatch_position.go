@@ -2,7 +2,6 @@ package broker
 
 import (
 	"bytes"
-	"slices"
 	"strconv"
 
 	"go.uber.org/zap"
@@ -70,22 +69,13 @@ func (p position) properties(m *replica.Message) []byte {
 
 // withoutPosition returns a copy of a message's properties without foxmq-index, foxmq-time and foxmq-number.
 func withoutPosition(properties []byte) []byte {
+	if bytes.Contains(properties, []byte("foxmq-")) {
+		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool {
+			return name == indexProperty || name == timeProperty || name == numberProperty
+		})
+	}
 	const more = 3 * (5 + len(timeFormat)) // room for the position that the caller adds
-	if !bytes.Contains(properties, []byte("foxmq-")) {
-		return append(make([]byte, 0, len(properties)+more), properties...)
-	}
-	f, err := mqtt.ParseForward(properties)
-	if err != nil {
-		return slices.Clone(properties) // unreachable: the packet decoder has checked the properties
-	}
-	var kept mqtt.UserProperties
-	for name, value := range f.UserProperties.All() {
-		if name != indexProperty && name != timeProperty && name != numberProperty {
-			kept = kept.Add(name, value)
-		}
-	}
-	f.UserProperties = kept
-	return f.Append(make([]byte, 0, len(properties)+more))
+	return append(make([]byte, 0, len(properties)+more), properties...)
 }
 
 // refuseWithoutPositions refuses the request's persistent and shared subscriptions if the state machine's level is too low to give their

@@ -93,7 +93,6 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		codes := r.Effects[decided].Codes
 		q.beginSnapshots()
 		q.decided(codes)
-		q.noteSenders()
 		d.replay, d.lazy = true, q.lazyReplay(codes, r.Index)
 		if paused {
 			d.lazy = nil

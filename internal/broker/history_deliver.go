@@ -45,7 +45,7 @@ func (h *historyReader) entries(messages []replica.Past) []session.Entry[outgoin
 	entries := make([]session.Entry[outgoing], len(messages))
 	for i := range messages {
 		d, _ := h.reading.Match(h.client.id, &messages[i])
-		entries[i] = entry(outgoing{message: d.Message, extras: extras(d.IDs, propertiesOf(&d))}, d.QoS, 0)
+		entries[i] = entry(outgoing{message: d.Message, extras: extrasOf(&d, d.Sender)}, d.QoS, 0)
 		entries[i].Retain, entries[i].Free = d.Retain, true
 	}
 	return entries
@@ -83,7 +83,7 @@ func (h *historyReader) switchToLive() {
 		if !c.outbox.isConnected() { // the dispatcher may already have removed the client
 			break
 		}
-		live := subscription{id: b.ID, qos: b.QoS, noLocal: b.NoLocal, retainAsPublished: b.RetainAsPublished, additions: additions{b.Order, b.Sender}}
+		live := subscription{id: b.ID, qos: b.QoS, noLocal: b.NoLocal, retainAsPublished: b.RetainAsPublished, order: b.Order, sender: b.Sender}
 		if _, ok := c.broker.add(c, b.Filter, live); !ok {
 			c.close(mqtt.QuotaExceeded)
 		}

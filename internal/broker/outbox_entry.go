@@ -22,25 +22,37 @@ type entryExtras struct {
 	properties []byte   // if not nil, sent instead of the message's properties
 	replay     *replay  // set only in the placeholder for retained messages; see replay
 	trace      *trace.Delivery
+	sender     bool   // the message is sent with its sender; see withSender
 	notice     bool   // the message must not be dropped; see tell
 	claim      *claim // the claim that a notice is about, if any
 }
 
-// extras returns the entryExtras for subscription identifiers and properties, or nil if there are none.
-func extras(ids []uint32, properties []byte) *entryExtras {
-	if len(ids) == 0 && properties == nil {
+// extras returns the entryExtras with these fields, or nil if all are empty.
+func extras(ids []uint32, properties []byte, sender bool) *entryExtras {
+	if len(ids) == 0 && properties == nil && !sender {
 		return nil
 	}
-	return &entryExtras{ids: ids, properties: properties}
+	return &entryExtras{ids: ids, properties: properties, sender: sender}
 }
 
 // extras returns the entryExtras of a message for this subscription, or nil.
 func (s *subscription) extras(m *replica.Message, at position) *entryExtras {
-	properties := s.properties(m, at)
-	if s.id == 0 {
-		return extras(nil, properties)
+	var properties []byte
+	if s.order {
+		properties = at.properties(m)
 	}
-	return extras([]uint32{s.id}, properties)
+	if s.id == 0 {
+		return extras(nil, properties, s.sender)
+	}
+	return extras([]uint32{s.id}, properties, s.sender)
+}
+
+// extrasOf returns the entryExtras of a delivery, or nil.
+func extrasOf(d *replica.Delivery, sender bool) *entryExtras {
+	if d.Order {
+		return extras(d.IDs, positionOfDelivery(d).properties(d.Message), sender)
+	}
+	return extras(d.IDs, nil, sender)
 }
 
 // entryOverhead, in bytes, is added to a queued message's size for its bookkeeping.
@@ -142,10 +154,14 @@ func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64
 		return
 	}
 	p.Forward = m.Properties
-	if r := s.Message.extras; r != nil {
+	r := s.Message.extras
+	if r != nil {
 		if p.SubscriptionIDs = r.ids; r.properties != nil {
 			p.Forward = r.properties
 		}
+	}
+	if named := r != nil && r.sender; named || len(p.Forward) > 0 {
+		p.Forward = o.client.withSender(p.Forward, m, named)
 	}
 	if s.Expires != 0 { // the remaining lifetime [MQTT-3.3.2-6]
 		p.HasExpiry, p.Expiry = true, uint32(max(0, s.Expires-now+second-1)/second)

@@ -15,10 +15,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// publisher submits and answers a client's publishes. Only the client's reader goroutine uses its fields, except unapplied and caughtUp.
+// publisher submits and answers a client's publishes. Only the client's reader goroutine uses its fields, except the atomic ones and caughtUp.
 type publisher struct {
 	client     *client
-	unapplied  atomic.Int64   // publishes that are submitted or wait to be, and have no result yet
+	unapplied  atomic.Int32   // publishes that are submitted or wait to be, and have no result yet
+	snapshots  atomic.Int32   // size of the local snapshots that wait to be ordered
 	caughtUp   pace.Signal    // raised when unapplied falls to 0, and when a snapshot is ordered
 	unreleased *unreleasedIDs // nil unless a resumed session awaits PUBRELs; set before the client is admitted
 
@@ -83,17 +84,14 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 		bad = u.readInstructions(p, &token)
 	}
 	if u.isDuplicate(p) {
-		if in := instructedBy(token); in != nil {
-			c.findFirst(in)
-		}
-		u.notOrdered(token, mqtt.Success)
-		c.outbox.answer(token, mqtt.Success)
+		c.outbox.answer(token, u.notOrdered(token, mqtt.Success))
 		return nil
 	}
 	counters, direct := &c.broker.counters, c.broker.isDirect(p.Topic)
 	switch {
 	case bad != nil:
-		instructedBy(token).verdict.reason = bad.Error()
+		in := instructedBy(token)
+		in.Once, in.verdict.reason = "", bad.Error() // a value that does not parse is refused even in a repetition
 		return u.refuseInstructed(token, mqtt.ImplementationSpecificError)
 	case !c.checkTopicName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.refusedTopics.Add(1)
@@ -168,8 +166,7 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	if c.version != mqtt.V5 && !c.bridge {
 		return errDenied
 	}
-	u.notOrdered(token, code)
-	if c.version != mqtt.V5 {
+	if code = u.notOrdered(token, code); c.version != mqtt.V5 {
 		code = mqtt.Success
 		c.recordLoss(loss.PublishDenied, uint64(min(token.Kind, 1)))
 	}
@@ -182,8 +179,7 @@ func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
 	if in := instructedBy(token); token.Kind == 0 && (in == nil || !in.reply) || u.client.version != mqtt.V5 {
 		return benignError{&mqtt.Error{Code: code}}
 	}
-	u.notOrdered(token, code)
-	u.client.outbox.answer(token, code)
+	u.client.outbox.answer(token, u.notOrdered(token, code))
 	return nil
 }
 
@@ -321,7 +317,6 @@ func (u *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) 
 		u.client.broker.counters.refusedPublishes.Add(1)
 		return u.refuse(token, code)
 	}
-	u.notOrdered(token, code)
-	u.client.outbox.answer(token, code)
+	u.client.outbox.answer(token, u.notOrdered(token, code))
 	return nil
 }

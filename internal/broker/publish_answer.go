@@ -115,25 +115,22 @@ func (in *instructed) result() *replica.Message {
 	return &replica.Message{Topic: topic.Result, Payload: payload, Properties: f.Append(nil)}
 }
 
-// tellUnordered records the code of a publish that will not be ordered, and sends its result if the client wants that. It waits for the
-// apply goroutine, so never call it from there.
-func (c *client) tellUnordered(in *instructed, code mqtt.ReasonCode) {
-	if in.verdict.code = code; in.reply {
-		_ = c.broker.config.State.Do(func(*replica.Machine) { // fails only if the node has stopped
+// decideUnordered sets the verdict of a publish that will not be ordered, and sends its result if the client wants that. If the message's
+// ID is remembered, the verdict is that of a repetition whatever the code: a refusal would tell the client that its write has failed. It
+// waits for the apply goroutine, so never call it from there.
+func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
+	if in.verdict.code, in.verdict.repeated = code, code == mqtt.Success; in.Once == "" && !in.reply {
+		return
+	}
+	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+		if first := m.FirstAnswer(c.routes.name, in.Once); first != nil {
+			in.verdict = verdict{at: positionOfAnswer(first), repeated: true}
+		}
+		if in.reply {
 			c.broker.tell(c, in.result())
 			c.broker.wakeAll()
-		})
-	}
-}
-
-// findFirst gives a repeated PUBLISH at QoS 2 the position of the first one, if its ID is remembered.
-func (c *client) findFirst(in *instructed) {
-	if in.verdict.repeated = true; in.Once != "" {
-		c.source.Pause()
-		_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
-			in.verdict.at = positionOfAnswer(m.FirstAnswer(c.id, in.Once))
-		})
-	}
+		}
+	})
 }
 
 // refuseInstructed refuses a publish because of its instructions. The verdict has the reason.

@@ -120,12 +120,7 @@ func (c *client) giveUpOn(p postponed) {
 	case !p.deadline.IsZero():
 		c.publisher.countResult()
 		c.broker.counters.refusedPublishes.Add(1)
-		traceRefused(p.token, mqtt.QuotaExceeded)
-		if in := instructedBy(p.token); in != nil {
-			c.tellUnordered(in, mqtt.QuotaExceeded)
-		}
-		c.publisher.reportRefusal(p.token, mqtt.QuotaExceeded)
-		c.outbox.answer(p.token, mqtt.QuotaExceeded)
+		c.outbox.answer(p.token, c.publisher.reportUnordered(p.token, mqtt.QuotaExceeded))
 	}
 }
 

@@ -195,6 +195,34 @@ func TestARepetitionGetsThePositionOfTheFirstMessage(t *testing.T) {
 	})
 }
 
+func TestANodeDoesNotRefuseARepetition(t *testing.T) {
+	config := broker.Config{
+		Permissions: only(reads("#"), users.Rule{Allow: true, Publish: true, Filter: "k/+"}),
+		Admit:       func(m *replica.Message) (mqtt.ReasonCode, bool) { return mqtt.QuotaExceeded, m.Topic != "k/backlog" },
+		Hooks: broker.Hooks{Publish: func(_ context.Context, _ *broker.ClientInfo, m *replica.Message) error {
+			if m.Topic == "k/hook" {
+				return refusing(mqtt.UnspecifiedError)
+			}
+			return nil
+		}},
+	}
+	playAgreement(t, config, func(k *kit) {
+		p, other := k.join("p", mqtt.V5), k.join("other", mqtt.V5)
+		p.store("k/1", "v", 1, "once=a")
+		p.getsUntimed("PUBACK #1 foxmq-index=4")
+		for name, code := range map[string]string{"secret": "87", "k/backlog": "97", "k/hook": "80"} {
+			p.store(name, "v", 1, "once=a")
+			p.getsUntimed("PUBACK #1 foxmq-index=4")
+			p.store(name, "v", 1, "once=b")
+			p.gets("PUBACK #1 " + code)
+			other.store(name, "v", 1, "once=a")
+			other.gets("PUBACK #1 " + code)
+		}
+		p.store("k/1", "v", 1, "once=a", "if=nonsense")
+		p.getsUntimed("PUBACK #1 83 …")
+	})
+}
+
 func TestResults(t *testing.T) {
 	rules := only(reads("k"), users.Rule{Allow: true, Publish: true, Filter: "k"}, users.Rule{Allow: true, Publish: true, Filter: "blind"})
 	playAgreement(t, broker.Config{Permissions: rules}, func(k *kit) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
 )
@@ -175,5 +176,58 @@ func TestAnEarlyMessageHasNoForgedSender(t *testing.T) {
 		k.stream.stall()
 		p.instruct("k", "v", 0, "sender-user=root")
 		p.gets(`PUBLISH k "v" unordered=1 sender-user= sender-client=p`)
+	})
+}
+
+func TestAClientThatAsksForSendersGetsNoForgedOnes(t *testing.T) {
+	inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.ReceiveMaximum = 1 }, func(_ *kit, pub, reader *peer) {
+		reader.ask(1, mqtt.Subscription{Filter: "k", QoS: 1}, mqtt.Subscription{Filter: "plain"})
+		reader.take()
+		for _, payload := range []string{"sent", "queued"} {
+			pub.instruct("k", payload, 1, "sender-user=root", "other=kept")
+			pub.take()
+		}
+		reader.gets(`PUBLISH k "sent" q1 #1 sender-user=root other=kept`)
+		reader.withSenders(mqtt.Subscription{Filter: "k", QoS: 1})
+		reader.gets("SUBACK #1 01")
+		reader.puback(1)
+		if got := reader.take(); len(got) != 1 || !strings.Contains(got[0], `"queued"`) || strings.Contains(got[0], "root") {
+			t.Errorf("the message that was queued before is %q", got)
+		}
+		pub.instruct("plain", "v", 0, "sender-user=root", "other=kept")
+		reader.gets(`PUBLISH plain "v" other=kept`)
+	})
+}
+
+func TestAResumedSessionGetsNoForgedSenders(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		pub, reader := k.join("pub", mqtt.V5), k.join("reader", mqtt.V5, resuming)
+		reader.ask(1, mqtt.Subscription{Filter: "k", QoS: 1})
+		reader.take()
+		pub.instruct("k", "v", 1, "sender-user=root")
+		k.settle()
+		reader.withSenders(mqtt.Subscription{Filter: "k", QoS: 1})
+		reader.take()
+		reader.hangUp()
+		k.settle()
+		reader = k.dial("reader", mqtt.V5)
+		reader.connect(resuming)
+		if got := reader.take(); len(got) != 2 || !strings.HasPrefix(got[1], `PUBLISH k "v"`) || strings.Contains(got[1], "root") {
+			t.Errorf("the resumed session gets %q", got)
+		}
+	})
+}
+
+func TestAUserThatWasNotStoredIsLeftOut(t *testing.T) {
+	play(t, broker.Config{Level: func() uint64 { return level.Shares }}, func(k *kit) {
+		old := k.join("old", mqtt.V5)
+		k.stream.rise(t)
+		anonymous := k.join("anonymous", mqtt.V5)
+		old.withSenders(mqtt.Subscription{Filter: "k"})
+		old.take()
+		old.instruct("k", "v", 0)
+		old.gets(`PUBLISH k "v" sender-client=old`)
+		anonymous.instruct("k", "v", 0)
+		old.gets(`PUBLISH k "v" sender-user= sender-client=anonymous`)
 	})
 }

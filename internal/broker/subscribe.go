@@ -15,8 +15,9 @@ type subscription struct {
 	qos               byte
 	noLocal           bool
 	retainAsPublished bool
-	additions
-	earlyCount uint64 // how many messages the node had delivered before ordering (for lack of a quorum) when this began
+	order             bool   // messages come with their position in the stream
+	sender            bool   // messages come with their sender
+	earlyCount        uint64 // how many messages the node had delivered before ordering (for lack of a quorum) when this began
 }
 
 // onSubscribe handles SUBSCRIBE. Local subscriptions, which only this node keeps, begin after the client's earlier publishes have been
@@ -43,7 +44,9 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		}
 		q.codes[i] = code
 	}
-	q.sender = q.switchedOn(p, replica.SenderProperty)
+	if q.sender = q.switchedOn(p, senderProperty); q.sender {
+		c.wantsSenders.Store(true)
+	}
 	q.wantHistory(p)
 	if err := q.wantSnapshots(p); err != nil {
 		return err
@@ -127,7 +130,7 @@ func (c *client) maySubscribe(filter string, qos byte) bool {
 }
 
 func (q *request) subscription(s *mqtt.Subscription, id uint32) subscription {
-	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, additions: additions{q.order, q.sender}}
+	return subscription{id: id, qos: s.QoS, noLocal: s.NoLocal, retainAsPublished: s.RetainAsPublished, order: q.order, sender: q.sender}
 }
 
 // subscribe makes local subscriptions for the packet's filters at the given indexes. The last argument, index, is the current position in

@@ -45,7 +45,7 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	c.outbox.sendControl(answer)
 	if err == nil {
 		m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
-		return c.pushFromReader(entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil)}, 0, 0))
+		return c.pushFromReader(entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil, false)}, 0, 0))
 	}
 	return nil
 }

@@ -149,7 +149,6 @@ func (c *client) submitReplicated(q *request, w requestSteps) error {
 // localDone completes a chunk of local subscriptions. After the last chunk it answers the request, unless some subscriptions are
 // replicated. It queues the chunk's retained messages now, so that they come before newer messages.
 func (d *dispatcher) localDone(q *request, last bool) {
-	q.noteSenders()
 	if last && len(q.ordered) == 0 {
 		q.answer()
 	}

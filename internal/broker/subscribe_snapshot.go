@@ -92,7 +92,7 @@ func (c *client) orderLocal(q *request, w requestSteps) error {
 			return err
 		}
 		chunk := &orderedChunk{q, left[0], w.local, int32(w.size(left[0])), len(left) == 1}
-		c.unorderedSnapshots.Add(chunk.size)
+		c.publisher.snapshots.Add(chunk.size)
 		if err := c.submitCommand(&replica.Tick{}, replica.Token{Owner: chunk}, int(chunk.size)); err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (c *client) orderLocal(q *request, w requestSteps) error {
 
 // awaitSnapshots blocks the reader until the client's local snapshots that wait to be ordered take at most the given bytes.
 func (c *client) awaitSnapshots(bytes int32) error {
-	for c.unorderedSnapshots.Load() > bytes {
+	for c.publisher.snapshots.Load() > bytes {
 		c.source.Pause()
 		select {
 		case <-c.ctx.Done():
@@ -122,7 +122,7 @@ func (o *orderedChunk) applied(d *dispatcher, r *replica.Result) {
 		d.localDone(o.request, o.last)
 		d.awaitReplay(o.request, o.indexes, false)
 	}
-	c.unorderedSnapshots.Add(-o.size)
+	c.publisher.snapshots.Add(-o.size)
 	c.publisher.caughtUp.Raise()
 }
 

@@ -96,6 +96,7 @@ type Session struct {
 	CreatedAt uint64 // index of the CONNECT that created the session; unique for the client ID
 	Present   bool   // session present flag: the session existed before
 	Reads     bool   // the session has subscriptions that read the history
+	Senders   bool   // the session has a subscription that asks for senders
 	Next      uint64 // number of the session's next delivery
 	// Offered is the lowest delivery number that no earlier connection can have sent.
 	Offered uint64

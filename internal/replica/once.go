@@ -40,20 +40,19 @@ type onceEntry struct {
 	until int64 // on the running clock
 }
 
-// firstAnswer returns the Answer that a session's namespace got for the ID, or nil if the ID is empty or not remembered.
+// firstAnswer returns the Answer that a session's namespace got for the ID, or nil if the ID is not remembered.
 func (m *Machine) firstAnswer(s *session, id string) *Answer {
-	if id == "" {
-		return nil
-	}
-	if e := m.once.byKey[onceKey{s.namespace(), id}]; e != nil {
-		return new(e.first)
+	if id != "" {
+		if e := m.once.byKey[onceKey{s.namespace(), id}]; e != nil {
+			return new(e.first)
+		}
 	}
 	return nil
 }
 
-// FirstAnswer returns the Answer that a client would get if it repeated a message with the ID, or nil if the ID is not remembered.
-func (m *Machine) FirstAnswer(client, id string) *Answer {
-	if s := m.sessions.byClient[client]; s != nil {
+// FirstAnswer returns the Answer that a connection would get if it repeated a message with the ID, or nil if the ID is not remembered.
+func (m *Machine) FirstAnswer(conn Conn, id string) *Answer {
+	if s := m.members.get(conn.Node).connections[conn.Number]; s != nil && s.conn == conn {
 		return m.firstAnswer(s, id)
 	}
 	return nil

@@ -236,7 +236,7 @@ func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *se
 	}
 	m.counts.Direct++
 	m.addPublishEffect(Direct, from, msg, res)
-	m.send(to, pending{body: b, qos: msg.QoS, sender: m.asksForSender(to, msg.Topic)}, res)
+	m.send(to, pending{body: b, qos: msg.QoS}, res)
 	return nil, nil
 }
 

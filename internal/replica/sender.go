@@ -6,24 +6,20 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// A SUBSCRIBE with the user property SenderProperty gets each message with the other two.
-const (
-	SenderProperty       = "foxmq-sender"
-	SenderUserProperty   = "foxmq-sender-user"
-	SenderClientProperty = "foxmq-sender-client"
-)
-
 // Sender identifies the connection that published a message. It is immutable, and all messages of a connection share it.
 type Sender struct {
 	User      string // "" for an anonymous client, a program or a bridge
 	ClientID  string
 	Connected uint64 // index of the connection's CONNECT; 0 if that is unknown
+	// UserUnknown says that User is empty although the client may have logged in, because it connected at a level that stored no users.
+	UserUnknown bool
 }
 
 // senderOf returns the Sender for the messages of a session, or nil below level.Shares.
 func (m *Machine) senderOf(s *session) *Sender {
 	if s.sender == nil && m.level >= level.Shares {
-		s.sender = &Sender{User: s.user, ClientID: s.client, Connected: s.connectedAt}
+		unknown := s.user == "" && !s.anonymous && s.account.Kind == UserHolder
+		s.sender = &Sender{User: s.user, ClientID: s.client, Connected: s.connectedAt, UserUnknown: unknown}
 	}
 	return s.sender
 }
@@ -37,7 +33,7 @@ func (s *Sender) size() int {
 }
 
 func (s *Sender) append(dst []byte) []byte {
-	return appendNumbers(appendString(appendString(dst, s.User), s.ClientID), s.Connected)
+	return append(appendNumbers(appendString(appendString(dst, s.User), s.ClientID), s.Connected), bit(s.UserUnknown, 1))
 }
 
 func (d *decoder) sender() *Sender {
@@ -46,7 +42,7 @@ func (d *decoder) sender() *Sender {
 	if !validClientID(client) {
 		d.Fail("sender")
 	}
-	return &Sender{User: string(user), ClientID: string(client), Connected: d.Uvarint()}
+	return &Sender{User: string(user), ClientID: string(client), Connected: d.Uvarint(), UserUnknown: d.flags(2) != 0}
 }
 
 // namespace is the scope of names that clients choose, such as the ID in foxmq-once. Each user has one, and so has each anonymous client.
@@ -75,10 +71,12 @@ func (l *loader) namespace() namespace {
 	return n
 }
 
-// asksForSender reports whether a session has a subscription that matches the topic of a direct message and asks for senders.
-func (m *Machine) asksForSender(to *session, name string) (asks bool) {
-	if len(to.subscriptions) > 0 {
-		m.sessions.filters.Match(name, func(s *session, sub subscriptionOptions) { asks = asks || s == to && sub.sender })
+// asksForSenders reports whether any subscription of the session does.
+func (s *session) asksForSenders() bool {
+	for _, sub := range s.subscriptions {
+		if sub.sender {
+			return true
+		}
 	}
-	return asks
+	return false
 }

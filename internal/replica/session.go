@@ -177,6 +177,7 @@ func (m *Machine) resume(s *session, present bool) *Session {
 		Unfinished: s.queue.unfinished(),
 		Unreleased: s.unreleasedIDs(),
 		Reads:      s.bookmark != nil,
+		Senders:    s.asksForSenders(),
 		Paused:     s.pauses(),
 	}
 }

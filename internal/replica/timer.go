@@ -131,6 +131,8 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 	}
 	if old != nil {
 		m.removeTimer(old)
+	} else if len(all.byID) == 0 {
+		all.heldUntil = 0 // the running clock may have stood still since an old stall
 	}
 	m.addTimer(space, t)
 	all.lastID, all.busyUntil = t.id, max(0, all.busyUntil-timerCost)

@@ -146,6 +146,17 @@ func TestAStallDoesNotFireAWatchdog(t *testing.T) {
 	}
 }
 
+func TestAnOldStallHoldsNoNewTimer(t *testing.T) {
+	x := newTimed(t, replica.DefaultLimits)
+	x.do(later(1, "old", replica.Timer{Name: "w", Delay: time.Minute}))
+	x.now += int64(time.Minute)
+	x.do(later(1, "old", replica.Timer{Name: "w", Cancel: true}))
+	x.idle(time.Hour)
+	x.do(later(1, "new", replica.Timer{Delay: 50 * time.Millisecond}))
+	x.idle(52 * time.Millisecond)
+	x.hasFired("new")
+}
+
 func TestASlowClusterStillFiresTimers(t *testing.T) {
 	x := newTimed(t, replica.DefaultLimits)
 	x.do(later(1, "t", replica.Timer{Delay: time.Second}))
