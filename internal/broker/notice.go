@@ -61,7 +61,7 @@ func (o *outgoing) isNotice() bool { return o.extras != nil && o.extras.notice }
 
 var errSharedNotice = errors.New("what the cluster tells a connection cannot be shared or queued")
 
-// checkNotice decides about a subscription to notices, if that takes no look at permissions. It returns false for all other subscriptions.
+// checkNotice refuses or grants a subscription to notices where permissions do not matter. Otherwise decided is false.
 func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decided bool) {
 	_, filter, _ := topic.Parse(s.Filter)
 	if q.joins(s.Filter) {
@@ -82,25 +82,22 @@ func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decid
 // switchedOn reports whether a SUBSCRIBE has the user property with the value 1. It refuses all subscriptions if the property has another
 // value, or if the level is below level.Shares.
 func (q *request) switchedOn(p *mqtt.Subscribe, property string) (on bool) {
+	var err error
 	for name, value := range p.UserProperties.All() {
-		var err error
 		switch {
 		case name != property:
-			continue
 		case !q.client.broker.hasShares():
 			err = needsLevel(name)
 		case value != "1":
 			err = fmt.Errorf("%s: want 1", name)
 		default:
 			on = true
-			continue
 		}
-		for i := range q.codes {
-			q.refuse(i, err)
-		}
-		return false
 	}
-	return on
+	for i := 0; i < len(q.codes) && err != nil; i++ {
+		q.refuse(i, err)
+	}
+	return on && err == nil
 }
 
 // refuse refuses the subscription at an index of the packet with 0x83, unless it is refused already.

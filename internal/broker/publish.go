@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -80,7 +81,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 		}
 	}
 	var bad error
-	if mayInstruct(p.Topic, p.Forward) {
+	if topic.IsForm(p.Topic) || len(p.Forward) > 0 && replica.MayInstruct(p.Forward) {
 		bad = u.readInstructions(p, &token)
 	}
 	if u.isDuplicate(p) {

@@ -15,14 +15,14 @@ import (
 // failedProperty is the user property of a refusal that has the failed condition, as the client wrote it.
 const failedProperty = "foxmq-failed"
 
-// verdict is what became of a publish with instructions.
+// verdict is the outcome of a publish with instructions, as its client is told.
 type verdict struct {
-	code     mqtt.ReasonCode
-	at       position // of the message; of the first one if it is repeated; of the retained one that a failed condition found
-	failed   string
-	reason   string
-	repeated bool
-	timer    replica.TimerChange
+	code      mqtt.ReasonCode
+	at        position // of the message; of the first one if it is repeated; of the retained one that a failed condition found
+	failed    string
+	reason    string
+	repeated  bool
+	cancelled *bool // whether foxmq-cancel has found a waiting timer; nil for other publishes
 }
 
 // decide sets the verdict from the state machine's result.
@@ -31,7 +31,9 @@ func (in *instructed) decide(r *replica.Result) {
 	v.code, v.at, v.repeated = codeOfOutcome(r.Outcome), positionOfAnswer(r.Answer), r.Outcome == replica.Repeated
 	switch r.Outcome {
 	case replica.Applied:
-		v.code, v.timer = successCode(r), r.Timer
+		if v.code = successCode(r); r.Timer == replica.TimerCancelled || r.Timer == replica.TimerAbsent {
+			v.cancelled = new(r.Timer == replica.TimerCancelled)
+		}
 	case replica.Unmet:
 		v.failed = in.texts[r.Answer.Failed]
 		v.reason = fmt.Sprintf("the condition %.200q does not hold", v.failed)
@@ -50,8 +52,8 @@ func (v *verdict) explanation() explanation {
 	if v.failed != "" {
 		properties = properties.Add(failedProperty, v.failed)
 	}
-	if cancelled := v.cancelled(); cancelled != nil {
-		properties = properties.Add(cancelledProperty, map[bool]string{false: "0", true: "1"}[*cancelled])
+	if v.cancelled != nil {
+		properties = properties.Add(cancelledProperty, map[bool]string{false: "0", true: "1"}[*v.cancelled])
 	}
 	return explanation{v.reason, append(properties, v.at.properties(&replica.Message{})...)}
 }
@@ -78,7 +80,7 @@ func (d *dispatcher) answerInstructed(c *client, in *instructed, r *replica.Resu
 		return
 	case v.code == mqtt.QuotaExceeded && (r.Token.Kind > 0 || !in.reply):
 		d.refused(c, r)
-	case r.Token.Kind == 0:
+	case r.Token.Kind == 0: // QoS 0 has no acknowledgement
 	case in.Quiet:
 		c.outbox.acknowledge(r.Token, mqtt.Success, explanation{})
 	default:
@@ -103,7 +105,7 @@ func (in *instructed) result() *replica.Message {
 		Reason    string `json:"reason,omitzero"`
 		Repeated  bool   `json:"repeated,omitzero"`
 		Cancelled *bool  `json:"cancelled,omitzero"`
-	}{!v.code.Failed(), byte(v.code), in.topic, "", v.at.index, v.at.number, v.failed, v.reason, v.repeated, v.cancelled()}
+	}{!v.code.Failed(), byte(v.code), in.topic, "", v.at.index, v.at.number, v.failed, v.reason, v.repeated, v.cancelled}
 	if v.at.index > 0 {
 		result.Version = history.MessageID{Index: v.at.index, Number: v.at.number}.String()
 	}

@@ -37,16 +37,11 @@ var (
 	errWill       = fmt.Errorf("a will cannot have %s or %s", replica.OnceProperty, replica.ReplyProperty)
 )
 
-// mayInstruct is a quick test. If it returns false, a message has no instructions.
-func mayInstruct(name string, properties []byte) bool {
-	return topic.IsForm(name) || replica.MayInstruct(properties)
-}
-
 // readInstructions takes the instructions out of a message, and replaces a topic form by the topic that it names. It returns nil if there
 // are none. With an error it still returns what is needed to answer the client.
 func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 	in := &instructed{Instructions: replica.Instructions{Quiet: c.version != mqtt.V5}}
-	var found string // names one of the instructions
+	var found string // the name of any instruction that was found, for the error below level.Shares
 	var err error
 	sent := m.Topic
 	if topic.IsForm(m.Topic) {
@@ -152,9 +147,12 @@ func neverRetained(name string) bool {
 	return topic.IsSystem(name) || isReserved(name) || topic.IsNotice(name) || topic.IsForm(name)
 }
 
-// permit checks that the client may subscribe to the topic of each condition, since a failed condition tells what is retained there. The
-// subscribe hook may refuse or rewrite these topics. The argument own is the message's topic before the publish hook.
-func (in *instructed) permit(c *client, own string) (mqtt.ReasonCode, error) {
+// check checks the conditions against the message as it will be submitted, after the publish hook. The argument own is the message's topic
+// before that hook. It returns the code that refuses the message or Success, or an error that must end the connection.
+//
+// The client must be allowed to subscribe to the topic of each condition, since a failed condition tells what is retained there. The
+// subscribe hook may refuse or rewrite these topics.
+func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.ReasonCode, error) {
 	for i := range in.If {
 		cond := &in.If[i]
 		prefix, name := "", cond.Topic
@@ -163,6 +161,9 @@ func (in *instructed) permit(c *client, own string) (mqtt.ReasonCode, error) {
 			prefix = topic.ClaimPrefix
 		case cond.Kind == replica.IfClaim:
 			prefix = topic.HolderPrefix
+		case name == "" && (!m.Retain || m.Direct):
+			in.verdict.reason = errNotStored.Error()
+			return mqtt.ImplementationSpecificError, nil
 		case name == "":
 			name = own
 		}
@@ -205,16 +206,6 @@ func (in *instructed) refusal(code mqtt.ReasonCode, index int, why string) mqtt.
 	return code
 }
 
-// check checks the instructions against the message as it will be submitted, after the publish hook. The argument own is the message's
-// topic before that hook. It returns the code that refuses the message or Success, or an error that must end the connection.
-func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.ReasonCode, error) {
-	if (!m.Retain || m.Direct) && slices.ContainsFunc(in.If, func(c replica.Condition) bool { return c.Topic == "" }) {
-		in.verdict.reason = errNotStored.Error()
-		return mqtt.ImplementationSpecificError, nil
-	}
-	return in.permit(c, own)
-}
-
 // instructions returns the part for the state machine. It returns nil if in is nil.
 func (in *instructed) instructions() *replica.Instructions {
 	if in == nil {
@@ -247,9 +238,6 @@ func instructedBy(token replica.Token) *instructed {
 
 // readWill takes the instructions out of the client's will.
 func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
-	if !mayInstruct(m.Topic, m.Properties) {
-		return nil, nil
-	}
 	in, err := h.client.readInstructions(m)
 	if in != nil && (in.Once != "" || in.reply) {
 		err = errWill

@@ -107,11 +107,3 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 	}
 	return nil
 }
-
-// cancelled reports whether foxmq-cancel has found a waiting timer. It returns nil for other publishes.
-func (v *verdict) cancelled() *bool {
-	if v.timer != replica.TimerCancelled && v.timer != replica.TimerAbsent {
-		return nil
-	}
-	return new(v.timer == replica.TimerCancelled)
-}

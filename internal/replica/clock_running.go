@@ -29,18 +29,9 @@ type runningClock struct {
 	submitter int   // the member that submitted the last transaction, and so is probably up; not replicated
 }
 
-// nextDue returns the earliest deadline on the running clock, or noDeadline. It must depend on the replicated state alone.
-func (m *Machine) nextDue() int64 {
-	return min(
-		m.once.due(m.running.now),
-		m.timers.due(),
-		m.claims.due(),
-	)
-}
-
 // beat returns the time within which the next transaction is expected. Ok is false if nothing waits for the running clock.
 func (m *Machine) beat() (beat int64, ok bool) {
-	due := m.nextDue()
+	due := min(m.once.due(m.running.now), m.timers.due(), m.claims.due())
 	if due == noDeadline {
 		return 0, false
 	}

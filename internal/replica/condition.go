@@ -36,63 +36,39 @@ func (m *Machine) unmet(s *session, conditions []Condition, msg *Message) *Answe
 		if c.Topic == "" {
 			c.Topic = msg.Topic
 		}
-		var found *retainedEntry
-		if c.Kind != IfClaim {
-			found, _ = m.retained.topics.Get(c.Topic)
+		found, _ := m.retained.topics.Get(c.Topic)
+		var holds bool
+		switch c.Kind {
+		case IfAbsent:
+			holds = found == nil
+		case IfVersion:
+			holds = found != nil && found.Index == c.Index && found.Number == c.Number
+		case IfMine:
+			holds = found != nil && found.Message.Sender != nil && *found.Message.Sender == *m.senderOf(s)
+		case IfClaim:
+			holds, found = m.heldWith(c.Topic, c.Token), nil
 		}
-		switch {
-		case m.holds(s, &c, found):
-		case found == nil:
-			return &Answer{Failed: i}
-		default:
+		if !holds && found != nil {
 			return &Answer{Position: m.positionOf(&found.Retained), Time: found.Time, Failed: i}
+		} else if !holds {
+			return &Answer{Failed: i}
 		}
 	}
 	return nil
 }
 
-// holds tests a condition of a session's message. The argument found is the retained message on the condition's topic, or nil.
-func (m *Machine) holds(s *session, c *Condition, found *retainedEntry) bool {
-	switch c.Kind {
-	case IfAbsent:
-		return found == nil
-	case IfVersion:
-		return found != nil && found.Index == c.Index && found.Number == c.Number
-	case IfMine:
-		return found != nil && found.Message.Sender != nil && *found.Message.Sender == *m.senderOf(s)
-	case IfClaim:
-		return m.heldWith(c.Topic, c.Token)
-	}
-	return false
-}
-
 func appendConditions(dst []byte, conditions []Condition) []byte {
 	dst = append(dst, byte(len(conditions)))
 	for _, c := range conditions {
-		switch dst = appendString(append(dst, byte(c.Kind)), c.Topic); c.Kind {
-		case IfVersion:
-			dst = appendNumbers(dst, c.Index, uint64(c.Number))
-		case IfClaim:
-			dst = appendNumbers(dst, c.Token)
-		}
+		dst = appendNumbers(appendString(append(dst, byte(c.Kind)), c.Topic), c.Index, uint64(c.Number), c.Token)
 	}
 	return dst
 }
 
-func (d *decoder) conditions() []Condition {
-	conditions := make([]Condition, d.count(MaxConditions))
-	if len(conditions) == 0 {
-		d.Fail("no condition")
-	}
-	for i := range conditions {
-		c := Condition{Kind: ConditionKind(d.flags(byte(conditionKinds))), Topic: string(d.Block(math.MaxUint16))}
-		switch c.Kind {
-		case IfVersion:
-			c.Index, c.Number = d.Uvarint(), d.uint32()
-		case IfClaim:
-			c.Token = d.Uvarint()
-		}
-		if conditions[i] = c; !topic.ValidName(c.Topic) && (c.Topic != "" || c.Kind == IfClaim) {
+func (d *decoder) conditions() (conditions []Condition) {
+	for range d.count(MaxConditions) {
+		c := Condition{ConditionKind(d.flags(byte(conditionKinds))), string(d.Block(math.MaxUint16)), d.Uvarint(), d.uint32(), d.Uvarint()}
+		if conditions = append(conditions, c); !topic.ValidName(c.Topic) && (c.Topic != "" || c.Kind == IfClaim) {
 			d.Fail("topic of a condition")
 		}
 	}

@@ -24,9 +24,9 @@ var instructionNames = []string{IfProperty, OnceProperty, ReplyProperty, DelayPr
 // IsInstruction reports whether a user property with this name is an instruction.
 func IsInstruction(name string) bool { return slices.Contains(instructionNames, name) }
 
-// MayInstruct is a quick test of a message's properties. If it returns false, they have no instruction.
+// MayInstruct reports whether a message's properties may have an instruction. It does not parse them, so it can err towards true.
 func MayInstruct(properties []byte) bool {
-	return len(properties) > 0 && bytes.Contains(properties, []byte("foxmq-")) &&
+	return bytes.Contains(properties, []byte("foxmq-")) &&
 		slices.ContainsFunc(instructionNames, func(name string) bool { return bytes.Contains(properties, []byte(name)) })
 }
 
@@ -58,8 +58,8 @@ type Answer struct {
 	Failed int   // if the outcome is Unmet, the index in Instructions.If of the first condition that does not hold
 }
 
-// follow publishes a message as its instructions say. It looks for a repetition first, since the conditions of a repetition would fail
-// against the first message.
+// follow publishes a message as its instructions say. It looks for a repetition first, because the first message has changed the state
+// that the conditions test.
 func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	in := p.Instructions
 	if res.Answer = m.firstAnswer(s, in.Once); res.Answer != nil {
@@ -91,8 +91,6 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 // The flags of the encoding of Instructions.
 const (
 	instructionsQuiet = 1 << iota
-	instructionsOnce
-	instructionsIf
 	instructionsTimer
 	instructionsEnd
 )
@@ -115,14 +113,8 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 	if in == nil {
 		return dst
 	}
-	dst = append(dst, kindInstructions, bit(in.Quiet, instructionsQuiet)|bit(in.Once != "", instructionsOnce)|bit(len(in.If) > 0, instructionsIf)|
-		bit(in.Timer != nil, instructionsTimer))
-	if in.Once != "" {
-		dst = appendString(dst, in.Once)
-	}
-	if len(in.If) > 0 {
-		dst = appendConditions(dst, in.If)
-	}
+	dst = append(dst, kindInstructions, bit(in.Quiet, instructionsQuiet)|bit(in.Timer != nil, instructionsTimer))
+	dst = appendConditions(appendString(dst, in.Once), in.If)
 	if in.Timer != nil {
 		dst = in.Timer.append(dst)
 	}
@@ -133,13 +125,7 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 func (d *decoder) instructions() *Instructions {
 	d.require(level.Shares)
 	flags := d.flags(instructionsEnd)
-	in := &Instructions{Quiet: flags&instructionsQuiet != 0}
-	if flags&instructionsOnce != 0 {
-		in.Once = d.onceID()
-	}
-	if flags&instructionsIf != 0 {
-		in.If = d.conditions()
-	}
+	in := &Instructions{Quiet: flags&instructionsQuiet != 0, Once: string(d.Block(MaxOnce)), If: d.conditions()}
 	if flags&instructionsTimer != 0 {
 		in.Timer = d.timer()
 	}

@@ -16,8 +16,8 @@ const (
 
 	// forgetMost is how many IDs one transaction forgets at most.
 	forgetMost = 1024
-	// onceHorizon is the deadline that IDs report to the running clock. Nobody waits for an ID to be forgotten, so they only need the clock
-	// to run, and this lets it do so with a tick every two seconds.
+	// onceHorizon is how far ahead the IDs always put their deadline. They need the running clock to advance, but no punctual tick, since
+	// an ID may be forgotten late. This distance costs an idle cluster one tick every two seconds.
 	onceHorizon = int64(2*time.Second) * beatsToDeadline
 )
 
@@ -104,14 +104,6 @@ func (o *onceIDs) due(now int64) int64 {
 	return now + onceHorizon
 }
 
-func (d *decoder) onceID() string {
-	id := d.Block(MaxOnce)
-	if len(id) == 0 {
-		d.Fail("empty ID")
-	}
-	return string(id)
-}
-
 // appendKey appends the index of the message, so that Load reads the oldest ID first.
 func (e *onceEntry) appendKey(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, recordOnce), e.first.Index)
@@ -125,8 +117,8 @@ func (e *onceEntry) appendValue(dst []byte) []byte {
 func (l *loader) once() record {
 	d, m := &l.decoder, l.machine
 	e := &onceEntry{first: Answer{Position: Position{l.pastIndex(), l.time(), d.uint32()}, Time: l.time()}, until: l.time()}
-	e.onceKey = onceKey{l.namespace(), d.onceID()}
-	if !l.check(m.level >= level.Shares && m.once.byKey[e.onceKey] == nil && len(m.once.byKey) < m.limits.OnceIDs, "unexpected ID") {
+	e.onceKey = onceKey{l.namespace(), string(d.Block(MaxOnce))}
+	if !l.check(m.level >= level.Shares && e.id != "" && m.once.byKey[e.onceKey] == nil && len(m.once.byKey) < m.limits.OnceIDs, "unexpected ID") {
 		return nil
 	}
 	m.remember(e)

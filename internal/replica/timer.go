@@ -24,7 +24,7 @@ const (
 // Timer is the instruction to publish a message later, or to cancel such a message.
 type Timer struct {
 	Name    string // replaces the waiting timer of this name in the publisher's namespace; may be empty unless Cancel is set
-	Cancel  bool   // the named timer is removed, and the message is discarded; Delay and Address are zero
+	Cancel  bool   // the named timer is removed, and the message is discarded; Delay and Address are ignored
 	Delay   time.Duration
 	Address netip.Addr // of the publisher, for bans; zero if it has none
 }
@@ -75,7 +75,7 @@ type delayed struct {
 	id        uint64
 	name      string
 	at        int64 // the deadline
-	turn      int64 // when its line last had a turn, if timers were behind then; otherwise 0
+	turn      int64 // when the timer before it in its line fired, if the budget was exhausted then; otherwise 0
 	node      int   // the member that submitted it
 	address   netip.Addr
 	message   *Message // has a Sender
@@ -99,7 +99,8 @@ type timerLine struct {
 	heapIndex int // in timers.next
 }
 
-// Before implements container.Item. A line that has just had a turn comes after the other lines that were due by then.
+// Before implements container.Item. Lines fire by deadline. While the budget is exhausted they take turns: a line that has just fired
+// comes after the other lines that were due by then.
 func (l *timerLine) Before(other *timerLine) bool {
 	a, b := l.waiting[0], other.waiting[0]
 	if x, y := max(a.at, a.turn), max(b.at, b.turn); x != y {
@@ -111,8 +112,8 @@ func (l *timerLine) Before(other *timerLine) bool {
 // Moved implements container.Item.
 func (l *timerLine) Moved(index int) { l.heapIndex = index }
 
-// followTimer sets or cancels a timer for a session's message, or refuses that without any effect. A full queue does not
-// refuse a will.
+// followTimer sets or cancels a timer for a session's message, or refuses that without any effect. A full work queue refuses only a new
+// timer of a connected client: a will's client cannot be told, and a watchdog would fire if its replacement were refused.
 func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, TimerChange) {
 	all, space := &m.timers, s.namespace()
 	old := all.byName[timerKey{space, in.Name}]
@@ -121,7 +122,7 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 		return Applied, TimerCancelled
 	case in.Cancel:
 		return Applied, TimerAbsent
-	case old == nil && s.connected && !msg.Direct && m.work.refusing.Len() > 0 && m.refuses(msg): // refusing a watchdog's refresh would fire it
+	case old == nil && s.connected && !msg.Direct && m.work.refusing.Len() > 0 && m.refuses(msg):
 		return Refused, 0
 	}
 	t := &delayed{id: all.lastID + 1, name: in.Name, at: m.running.now + int64(in.Delay), node: s.conn.Node, address: in.Address, message: msg.Keep()}

@@ -17,17 +17,13 @@ func (t *Timer) size() int {
 }
 
 func (t *Timer) append(dst []byte) []byte {
-	if dst = appendString(append(dst, bit(t.Cancel, 1)), t.Name); t.Cancel {
-		return dst
-	}
+	dst = appendString(append(dst, bit(t.Cancel, 1)), t.Name)
 	return appendAddress(appendNumbers(dst, uint64(t.Delay)), t.Address)
 }
 
 func (d *decoder) timer() *Timer {
-	t := &Timer{Cancel: d.flags(2) != 0, Name: string(d.Block(MaxTimerName))}
-	if !t.Cancel {
-		t.Delay, t.Address = time.Duration(d.AtMost(uint64(MaxDelay))), d.address()
-	} else if t.Name == "" {
+	t := &Timer{Cancel: d.flags(2) != 0, Name: string(d.Block(MaxTimerName)), Delay: time.Duration(d.AtMost(uint64(MaxDelay))), Address: d.address()}
+	if t.Cancel && t.Name == "" {
 		d.Fail("no timer to cancel")
 	}
 	return t

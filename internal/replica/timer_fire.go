@@ -30,8 +30,8 @@ func (m *Machine) holdTimers() {
 	}
 }
 
-// ripe returns when the next timer may fire if the budget allows it, or noDeadline.
-func (all *timers) ripe() int64 {
+// earliest returns when the next timer may fire, regardless of the budget, or noDeadline.
+func (all *timers) earliest() int64 {
 	if len(all.next) == 0 {
 		return noDeadline
 	}
@@ -40,7 +40,7 @@ func (all *timers) ripe() int64 {
 }
 
 // due returns the deadline that the timers report to the running clock.
-func (all *timers) due() int64 { return max(all.ripe(), all.busyUntil) }
+func (all *timers) due() int64 { return max(all.earliest(), all.busyUntil) }
 
 // fireTimers publishes the timers that are due, as far as the budget allows.
 func (m *Machine) fireTimers(res *Result) {
@@ -59,7 +59,7 @@ func (m *Machine) fireTimers(res *Result) {
 			m.changes.touch(line.waiting[0])
 		}
 	}
-	all.behind = all.ripe() <= now
+	all.behind = all.earliest() <= now
 	m.changes.touch(&all.timerState)
 	if len(all.byID) == 0 {
 		all.byID, all.byName, all.lines, all.next = nil, nil, nil, nil // maps never shrink
