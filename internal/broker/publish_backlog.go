@@ -12,7 +12,7 @@ import (
 // backlog holds a client's commands while the stream has no room for them. A goroutine submits them in order, and runs while the backlog is
 // not empty. The Receive Maximum limits the number of publishes in it, and client.backlogLimit limits the bytes of all its commands.
 // Publishes of MQTT 3 clients and publishes at QoS 0 do not wait here: reading from the client blocks instead. The Ack commands that report
-// a client's acknowledgements always go through the backlog.
+// a client's acknowledgements go through the backlog even if the stream has room, because the outbox that creates them must not block.
 //
 // Concurrency: safe for use by many goroutines.
 type backlog struct {

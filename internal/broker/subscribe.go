@@ -109,7 +109,7 @@ func (c *client) checkSubscription(s *mqtt.Subscription) (mqtt.ReasonCode, error
 		counters.refusedFilters.Add(1)
 		return mqtt.TopicFilterInvalid, nil
 	case group != "" && s.NoLocal: // [MQTT-3.8.3-4]
-		return 0, &mqtt.Error{Code: mqtt.ProtocolError, Detail: "no local on a shared subscription"}
+		return 0, &mqtt.Error{Code: mqtt.ProtocolError, Detail: "No Local is not allowed on a shared subscription"}
 	case !c.maySubscribe(s.Filter, s.QoS):
 		counters.deniedSubscriptions.Add(1)
 		c.logRefusal("subscription denied, the topic is not permitted", zap.String("filter", s.Filter))

@@ -50,8 +50,8 @@ type BanTarget struct {
 
 // ErrBanTarget and ErrBanReason are wrapped by the errors of NewBanTarget and CheckBanReason.
 var (
-	ErrBanTarget = errors.New("bad target of a ban")
-	ErrBanReason = errors.New("bad reason for a ban")
+	ErrBanTarget = errors.New("invalid ban target")
+	ErrBanReason = errors.New("invalid ban reason")
 )
 
 // NewBanTarget returns a target in the canonical form that Ban and Unban require. For BanAddress, the value may be an
@@ -79,7 +79,7 @@ func parsePrefix(s string) (netip.Prefix, error) {
 		prefix, err = netip.PrefixFrom(addr, addr.BitLen()), nil
 	}
 	if err != nil || prefix.Addr().Is4In6() {
-		return netip.Prefix{}, fmt.Errorf("%w: %q is no address or prefix", ErrBanTarget, s)
+		return netip.Prefix{}, fmt.Errorf("%w: %q is not an address or a prefix", ErrBanTarget, s)
 	}
 	return prefix.Masked(), nil
 }
@@ -93,7 +93,7 @@ func CheckBanReason(reason string) error {
 		return fmt.Errorf("%w: not UTF-8", ErrBanReason)
 	}
 	if strings.ContainsFunc(reason, unicode.IsControl) {
-		return fmt.Errorf("%w: a control character is in it", ErrBanReason)
+		return fmt.Errorf("%w: it contains a control character", ErrBanReason)
 	}
 	return nil
 }
