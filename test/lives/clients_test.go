@@ -30,6 +30,7 @@ type clients struct {
 	name  string
 	world *roam.World
 	load  roam.Load
+	every time.Duration // the time between two messages of a publisher
 
 	crowd   roam.Crowd // publishers with wills, subscribers, and a shared subscription
 	sleeper roam.Crowd // a subscriber that leaves before anything is published, and returns for the verdict
@@ -40,6 +41,8 @@ type clients struct {
 	reader  *record    // of the history; it goes from node to node
 	bridged *record    // what the bridge has sent to the webhook
 	reading *client.Subscriber
+
+	swarm *swarm // needs machine level 7; nil once it is judged
 }
 
 // slots is how many addresses clients know. Each leads to a present member, like a name in the DNS that the operator keeps current.
@@ -63,8 +66,8 @@ func (l *life) startClients() *clients {
 	}
 	c.world, c.load = roam.NewWorld(addrs), roam.Load{Seed: l.rng.Uint64(), Root: "life/" + c.name}
 	c.world.Dial = l.dialMember
-	every := between(l.rng, time.Second, 2500*time.Millisecond)
-	l.logf("clients %s start, and publish every %v", c.name, every)
+	c.every = between(l.rng, time.Second, 2500*time.Millisecond)
+	l.logf("clients %s start, and publish every %v", c.name, c.every)
 
 	var starting sync.WaitGroup // together, so that their transactions share events
 	start := func(crowd *roam.Crowd) { starting.Go(func() { l.check(crowd.Start(l.ctx)) }) }
@@ -83,7 +86,7 @@ func (l *life) startClients() *clients {
 	for i := range publishers {
 		config := c.config(fmt.Sprint("publisher", i))
 		config.Wills = publishers + i
-		c.crowd.Publishers = append(c.crowd.Publishers, roam.NewPublisher(config, i, every))
+		c.crowd.Publishers = append(c.crowd.Publishers, roam.NewPublisher(config, i, c.every))
 	}
 	for i := range 2 {
 		c.crowd.Subscribers = append(c.crowd.Subscribers, roam.NewSubscriber(c.config(fmt.Sprint("subscriber", i)), byte(1+i)))
@@ -95,11 +98,12 @@ func (l *life) startClients() *clients {
 		recipient.Load.Root = "$to/" + recipient.Name
 		sender.Load, sender.Wills = recipient.Load, 1
 		c.direct.Subscribers = []*roam.Subscriber{roam.NewSubscriber(recipient, 2)}
-		c.direct.Publishers = []*roam.Publisher{roam.NewPublisher(sender, 0, every)}
+		c.direct.Publishers = []*roam.Publisher{roam.NewPublisher(sender, 0, c.every)}
 		start(&c.direct)
 	}
 	starting.Wait()
-	l.sleep(between(l.rng, 0, 2*every))
+	c.startAgents()
+	l.sleep(between(l.rng, 0, 2*c.every))
 	return c
 }
 
@@ -248,6 +252,13 @@ func (c *clients) stop() {
 	if c == nil {
 		return
 	}
+	if c.swarm != nil {
+		c.swarm.Stop()
+	}
+	c.stopCrowds()
+}
+
+func (c *clients) stopCrowds() {
 	for _, crowd := range []*roam.Crowd{&c.crowd, &c.sleeper, &c.workers, &c.direct} {
 		crowd.Stop()
 	}
@@ -271,6 +282,7 @@ func (l *life) finishClients() {
 // drain stops the publishers, waits until all that was acknowledged has arrived, and judges all but the sleeper.
 func (c *clients) drain() {
 	l := c.life
+	c.finishAgents()
 	var draining sync.WaitGroup
 	for _, crowd := range []*roam.Crowd{&c.crowd, &c.direct} {
 		draining.Go(func() {
@@ -297,7 +309,7 @@ func (c *clients) drain() {
 		c.judge("direct", c.direct.History())
 	}
 	c.judge("clients", h)
-	c.stop()
+	c.stopCrowds()
 }
 
 // finish wakes the sleeper, and judges what it gets and what the nodes retain. The other clients have been stopped. If the cluster was
@@ -326,6 +338,7 @@ func (c *clients) finish(earlier ...verdict.Publisher) {
 	}
 	l.check(c.world.AskRetained(nodes, c.load, h))
 	c.sleeper.Stop()
+	c.judgeAgents()
 	h.Subscribers = append([]verdict.Subscriber{sleeper.History()}, h.Subscribers...)
 	c.judge("sleeper", h)
 	if c.bridged != nil {

@@ -30,6 +30,9 @@ const (
 	gossipPort = 19793
 )
 
+// usualSkew is how far a clock is off at most, unless a fault has set it.
+const usualSkew = 50 * time.Millisecond
+
 // host is a machine with one node. Each key gets its own host, so a member that replaces another one has a new address.
 type host struct {
 	life *life
@@ -71,7 +74,7 @@ func (l *life) newHost(supports uint64) *host {
 	}
 	h.dir = filepath.Join(l.dir, h.name)
 	h.level.Store(supports)
-	h.skew.Store(int64(between(l.rng, -50*time.Millisecond, 50*time.Millisecond)))
+	h.skew.Store(int64(between(l.rng, -usualSkew, usualSkew)))
 	l.hosts = append(l.hosts, h)
 	return h
 }
@@ -80,11 +83,14 @@ func (h *host) String() string          { return h.name }
 func (h *host) addr(port uint16) string { return netip.AddrPortFrom(h.ip, port).String() }
 func (h *host) dataDir() string         { return filepath.Join(h.dir, "data") }
 
-// permissions lets anonymous clients do everything, including sending to one client.
+// permissions lets anonymous clients do everything, including sending to one client and claiming names.
 const permissions = `default = "allow"
 [[permissions.'*'.topic]]
 filter = "$to/#"
 allowed = ["publish", "subscribe"]
+[[permissions.'*'.topic]]
+filter = "$foxmq/claim/#"
+allowed = ["subscribe"]
 `
 
 // install writes the configuration directory.

@@ -58,6 +58,7 @@ type life struct {
 	clients  *clients
 	retired  []*clients // earlier sets of clients
 	storms   []string
+	token    uint64 // the highest token that the agents of earlier sets have got
 
 	mu      sync.Mutex
 	log     *os.File                 // guarded by mu
@@ -94,7 +95,9 @@ func (l *life) live() {
 		if l.clients == nil {
 			l.clients = l.startClients()
 		}
-		l.weather(s)
+		if l.weather(s); l.clients != nil {
+			l.clients.startAgents() // after an upgrade
+		}
 	}
 	if l.clients == nil {
 		l.clients = l.startClients()

@@ -15,8 +15,8 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/inproc"
 )
 
-// network connects all machines of a life. Datagrams are delayed, and may be lost. TCP connections have no delay, and end only when a
-// side closes them or dies.
+// network connects all machines of a life. Datagrams are delayed, and may be lost. TCP connections have no delay. They end when a side
+// closes them or dies, unless they have fallen silent.
 type network struct {
 	delay time.Duration // of a typical link, one way
 
@@ -164,11 +164,13 @@ func (s *sockets) DialContext(_ context.Context, _, addr string) (net.Conn, erro
 	s.network.mu.Unlock()
 	if l != nil && !s.dead.Load() {
 		ours, theirs := inproc.New("")
-		s.own(ours.Close)
-		l.owner.own(theirs.Close)
-		here := net.TCPAddrFromAddrPort(netip.AddrPortFrom(s.ip, 40000))
-		if l.offer(&conn{theirs, l.owner, l.addr, here}) {
-			return &conn{ours, s, here, l.addr}, nil
+		here, silent := net.TCPAddrFromAddrPort(netip.AddrPortFrom(s.ip, 40000)), new(atomic.Bool)
+		dialed := &conn{Conn: ours, owner: s, local: here, remote: l.addr, silent: silent}
+		accepted := &conn{Conn: theirs, owner: l.owner, local: l.addr, remote: here, silent: silent}
+		s.own(dialed.Close)
+		l.owner.own(accepted.Close)
+		if l.offer(accepted) {
+			return dialed, nil
 		}
 	}
 	return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
@@ -179,13 +181,35 @@ type conn struct {
 	net.Conn
 	owner         *sockets
 	local, remote net.Addr
+	silent        *atomic.Bool // shared by both ends; once it is set, neither data nor a close reaches the other end
+	closed        atomic.Bool
+}
+
+func (c *conn) Read(p []byte) (n int, err error) {
+	if !c.closed.Load() {
+		n, err = c.Conn.Read(p)
+	}
+	if c.closed.Load() {
+		return 0, net.ErrClosed
+	}
+	return n, err
 }
 
 func (c *conn) Write(p []byte) (int, error) {
-	if c.owner.dead.Load() {
+	switch {
+	case c.owner.dead.Load() || c.closed.Load():
 		return 0, net.ErrClosed
+	case c.silent.Load():
+		return len(p), nil
 	}
 	return c.Conn.Write(p)
+}
+
+func (c *conn) Close() error {
+	if c.closed.Store(true); c.silent.Load() {
+		return c.SetDeadline(time.Now()) // wakes this end only
+	}
+	return c.Conn.Close()
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.local }

@@ -312,6 +312,7 @@ func needsNewerProgram(err error) bool {
 func (s *storm) idle() {
 	c := s.clients
 	c.drain()
+	c.judgeAgents()
 	lasts := between(s.rng, time.Minute, 4*time.Minute)
 	switch lot := s.rng.IntN(400); {
 	case lot < 200:

@@ -1,0 +1,168 @@
+// Package agents tests conditions, snapshots, claims and timers under faults. Sixteen agents use them through plain MQTT 5 and record
+// their operations, and History.Check judges these. A key is a retained topic and a claim of the same name. All payloads differ.
+package agents
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+const (
+	size, claimants = 16, 6 // only some agents claim names; if all did, they would spend their time in line
+	keys            = 2     // keys in use at a time
+	keyTurns        = 200   // turns until new keys are used, since Porcupine's memory grows with the square of a key's operations
+)
+
+// Group is a set of agents that work on the same keys. Set the exported fields, and call Start.
+type Group struct {
+	Root  string // the prefix of topics and client IDs, but not of claims
+	Seed  uint64
+	Every time.Duration // the time between two turns, which all agents take at the same moments
+	Dial  func(ctx context.Context, lot int) (net.Conn, error)
+
+	began        time.Time
+	firstTurn    func() time.Duration // the time of the first CONNACK
+	ctx, working context.Context      // ctx ends at Stop, working also at Finish
+	stop, finish context.CancelFunc
+	running      sync.WaitGroup
+	mu           sync.Mutex
+	history      History // guarded by mu; each operation belongs to its agent until Stop
+}
+
+// Start starts the agents. The caller must call Stop or Finish.
+func (g *Group) Start() {
+	g.began, g.firstTurn, g.history = time.Now(), sync.OnceValue(g.now), History{Ops: map[string][]*Op{}, Seen: map[string]Op{}}
+	g.ctx, g.stop = context.WithCancel(context.Background())
+	g.working, g.finish = context.WithCancel(g.ctx)
+	for i := range size {
+		g.running.Go((&agent{Group: g, number: i, node: i, rng: rand.New(rand.NewPCG(g.Seed, uint64(i)))}).run)
+	}
+}
+
+// Finish is for the time after the faults. It waits until all operations have ended and each name has been claimed once more.
+func (g *Group) Finish() *History {
+	g.finish()
+	overdue := time.AfterFunc(kit.Patience, g.stop)
+	if g.running.Wait(); !overdue.Stop() {
+		g.history.Faults = append(g.history.Faults, "stuck: a line does not move, a timer does not fire, or an agent gets no answer")
+	}
+	return g.Stop()
+}
+
+// Stop stops the agents at once.
+func (g *Group) Stop() *History {
+	g.stop()
+	g.running.Wait()
+	return &g.history
+}
+
+func (g *Group) now() time.Duration { return time.Since(g.began) }
+func (g *Group) firstKey() int      { return int(g.now()/g.Every) / keyTurns * keys }
+
+func (a *agent) run() {
+	defer a.drop()
+	for a.connect() && a.awaitTurn() {
+		switch key, lot := fmt.Sprint(a.firstKey()+a.rng.IntN(keys)), a.rng.IntN(100); { // some turns are skipped
+		case lot < 20 && a.number < claimants:
+			a.hold(key)
+		case lot < 25:
+			a.read(key)
+		case lot < 55:
+			a.publish(Op{Kind: write, Key: key, If: cmp.Or(a.latest[key].Version, absent)})
+		case lot == 55:
+			key = fmt.Sprintf("timer-%x", a.rng.Uint64())
+			a.read(key)
+			set := a.publish(Op{Kind: timer, Key: key, Delay: time.Duration(a.rng.IntN(4000)) * time.Millisecond})
+			for set.Return != never && a.latest[key].Value == "" && a.connect() {
+				a.listen(a.now() + a.Every)
+				a.read(key)
+			}
+		}
+	}
+	for key := size - 1 - a.number; key < a.firstKey()+keys && a.connect(); {
+		if a.hold(fmt.Sprint(key)) {
+			key += size
+		}
+	}
+}
+
+// awaitTurn waits for the next turn. It returns false if the group is finishing.
+func (a *agent) awaitTurn() bool {
+	if first := a.firstTurn(); a.working.Err() == nil {
+		a.listen(a.now() + a.Every - (a.now()-first)%a.Every)
+	}
+	return a.working.Err() == nil
+}
+
+// begin records an operation that is called now.
+func (a *agent) begin(op Op) *Op {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	op.Agent, op.Call, op.Return, a.history.Ops[op.Key] = a.number, a.now(), never, append(a.history.Ops[op.Key], &op)
+	return &op
+}
+
+// read takes a snapshot. The subscription stays, so the agent also sees later messages.
+func (a *agent) read(key string) {
+	op, snapshot := a.begin(Op{Kind: read, Key: key}), mqtt.UserProperties{}.Add("foxmq-snapshot", "1")
+	delete(a.latest, key)
+	if a.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: a.Root + "/" + key}}, UserProperties: snapshot}, answerWithin) != nil {
+		op.Value, op.Version, op.Return = a.latest[key].Value, cmp.Or(a.latest[key].Version, absent), a.now()
+	}
+}
+
+// publish publishes a retained message. After a lost connection it usually sends the message again, for at most a minute.
+func (a *agent) publish(draft Op) *Op {
+	op, name, value := a.begin(draft), "foxmq-if", cmp.Or(draft.If, fmt.Sprint("claim ", draft.Token, " ", draft.Key))
+	if op.Value = fmt.Sprintf("%x", a.rng.Uint64()); op.Kind == timer {
+		name, value = "foxmq-delay", op.Delay.String()
+	}
+	f := mqtt.Forwarded{UserProperties: mqtt.UserProperties{}.Add("foxmq-once", op.Value).Add(name, value)}
+	p := &mqtt.Publish{Topic: a.Root + "/" + op.Key, Payload: []byte(op.Value), QoS: 1, PacketID: 1, Retain: true, Forward: f.Append(nil)}
+	for again := true; again; again = a.rng.IntN(4) > 0 && a.connect() && a.now()-op.Call < time.Minute {
+		ack, ok := a.ask(p, answerWithin).(*mqtt.Puback)
+		if ok && a.rng.IntN(40) > 0 && (!ack.Code.Failed() || ack.Code == mqtt.ImplementationSpecificError) { // some answers are ignored
+			op.Failed, op.Version, op.Return = ack.Code.Failed(), version(ack.UserProperties), a.now()
+			break
+		}
+		a.drop()
+	}
+	return op
+}
+
+// hold waits in line for a claim, publishes with its token, and releases it. It reports whether the agent got the claim.
+func (a *agent) hold(key string) bool {
+	filter, granted := "$foxmq/claim/"+key, a.begin(Op{Kind: grant, Key: key})
+	if a.ask(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}}, never) == nil {
+		return false
+	}
+	granted.Token, granted.Return, a.believed = a.notice.Token, a.now(), granted
+	fenced := Op{Kind: write, Key: key, Token: granted.Token}
+	a.release = a.begin(Op{Kind: release, Key: key, Token: granted.Token})
+	a.release.Call = granted.Call // the cluster may have ended the claim before the agent learned of it
+	for again := true; again && a.awaitTurn(); again = a.believed != nil && a.rng.IntN(2) == 0 {
+		a.publish(fenced)
+	}
+	switch called, lot := a.now(), a.rng.IntN(8); {
+	case !a.stopBelieving():
+	case lot == 0: // the agent freezes, and afterwards acts as if it still held the claim
+		pace.Sleep(a.working, time.Duration(a.rng.Int64N(int64(3*lease))))
+		if a.drop(); a.connect() {
+			a.publish(fenced)
+		}
+	case lot == 1:
+		a.drop()
+	case a.ask(&mqtt.Unsubscribe{PacketID: 1, Filters: []string{filter}}, answerWithin) != nil:
+		a.release.Call, a.release.Return, a.release = called, a.now(), nil
+	}
+	return true
+}

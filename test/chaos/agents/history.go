@@ -1,0 +1,99 @@
+package agents
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+const (
+	read    = "read"    // a snapshot
+	write   = "write"   // a publish on the condition If or, if that is empty, fenced with Token
+	timer   = "timer"   // a publish with Delay
+	grant   = "grant"   // the wait for a claim; the agent believes that it holds it from Return to Until
+	release = "release" // the end of a claim, voluntary or not
+	end     = "end"     // follows all answered operations
+
+	absent   = "absent"               // the version of a topic without a retained message
+	never    = time.Duration(1 << 62) // the Return of an operation whose outcome is unknown
+	maxSteps = 20_000_000             // limits the search for one key, since a time-out does not work in virtual time
+)
+
+// Op is an operation of an agent, or the delivery of a message. Version is the one that was read, written, or found by a failed condition.
+type Op struct {
+	Agent                         int
+	Kind, Key, If, Value, Version string
+	Call, Return, Delay, Until    time.Duration
+	Token                         uint64
+	Failed                        bool
+}
+
+// History holds all that a group has done and seen.
+type History struct {
+	Ops    map[string][]*Op // by key
+	Seen   map[string]Op    // the first delivery of each payload
+	Faults []string         // broken promises
+}
+
+// Check adds to Faults what the operations show, and returns them. All tokens must exceed floor.
+func (h *History) Check(floor uint64) []string {
+	for key, ops := range h.Ops {
+		var holder Op
+		calls := []porcupine.Operation{{Input: &Op{Kind: end}, Call: int64(never - 1), Return: int64(never - 1)}}
+		for _, op := range slices.SortedFunc(slices.Values(ops), func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) }) {
+			switch seen, delivered := h.Seen[op.Value]; {
+			case op.Until > op.Return && op.Return < holder.Until:
+				h.Faults = append(h.Faults, fmt.Sprintf("two holders: %+v and %+v", holder, *op))
+			case op.Until > op.Return:
+				holder = *op
+			case delivered && op.Failed:
+				h.Faults = append(h.Faults, fmt.Sprintf("refused but published: %+v", *op))
+			case delivered && op.Kind == timer && seen.Return < op.Call+op.Delay:
+				h.Faults = append(h.Faults, fmt.Sprintf("fired early, at %v: %+v", seen.Return, *op))
+			case delivered && (op.Kind == timer || op.Return == never): // the delivery tells the outcome
+				op.Version, op.Return = seen.Version, seen.Return
+			case op.Kind == timer || op.Return == never && (op.Kind == read || op.Kind == grant):
+				continue
+			}
+			calls = append(calls, porcupine.Operation{Input: op, Call: int64(op.Call), Return: int64(op.Return)})
+		}
+		steps, model := 0, porcupine.Model{Init: func() any { return state{version: absent, token: floor} }}
+		model.Step = func(before, op, _ any) (bool, any) {
+			steps++
+			after, possible := before.(state).step(op.(*Op))
+			return possible && steps < maxSteps, after
+		}
+		if !porcupine.CheckOperations(model, calls) {
+			h.Faults = append(h.Faults, fmt.Sprintf("not linearizable: key %s (the search was complete: %v)", key, steps < maxSteps))
+		}
+	}
+	return h.Faults
+}
+
+// state is the sequential model of one key.
+type state struct {
+	value, version string // the version is "" after a write that nobody has seen
+	token          uint64 // the latest one
+	held, ended    bool
+}
+
+// step applies an operation, and reports whether its outcome is possible. One of unknown outcome takes effect, or is put after the end.
+func (s state) step(op *Op) (after state, possible bool) {
+	holds := op.If != "" && op.If == s.version || s.held && op.Token == s.token
+	switch {
+	case s.ended || op.Kind == end:
+		return state{ended: true}, true
+	case op.Kind == read:
+		return s, op.Value == s.value && op.Version == s.version
+	case op.Kind == grant:
+		return state{s.value, s.version, op.Token, true, false}, !s.held && op.Token > s.token
+	case op.Kind == release:
+		return state{s.value, s.version, s.token, false, false}, holds
+	case op.Failed:
+		return s, !holds && (op.If == "" || s.version == "" || op.Version == s.version)
+	}
+	return state{op.Value, op.Version, s.token, s.held, false}, holds || op.Kind == timer
+}
