@@ -85,7 +85,7 @@ func (l *liar) forge(e *event.Event, change func(f *event.Event)) *event.Event {
 		Payload:    e.Payload,
 	}
 	change(f)
-	if f.Seal(l.domain) != nil {
+	if f.Seal(domain) != nil {
 		return nil
 	}
 	return f

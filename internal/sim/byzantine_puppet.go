@@ -27,7 +27,7 @@ func newPuppet(w *World, index int) *puppet {
 		index: index,
 		known: make([][]*event.Event, w.sc.Members),
 		held:  make(map[event.ID]*event.Event),
-		round: w.check.base.Round + 1,
+		round: 1,
 	}
 	w.after(w.between(0, 20*w.sc.Delay), p.act)
 	return p
@@ -133,7 +133,7 @@ func (p *puppet) invent() *event.Event {
 	if w.chance(0.3) {
 		e.Payload = event.AppendTransaction(nil, []byte{byte(p.index), 1, 2})
 	}
-	if e.Seal(w.check.domain) != nil {
+	if e.Seal(domain) != nil {
 		return nil
 	}
 	p.own = append(p.own, e)

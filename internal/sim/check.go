@@ -1,19 +1,20 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // checker checks the invariants at every step. Unlike a node, it can see the state of all correct nodes.
 type checker struct {
-	w *World
-	*outcome
+	w             *World
+	failure       *Failure // the first violation, or nil
+	done          bool
 	logs          []*nodeRecord           // one for each correct node
 	last          int64                   // consensus time of the last ordered transaction
 	events        map[event.ID]*eventInfo // events that correct nodes have inserted
@@ -26,16 +27,11 @@ type checker struct {
 	snapshotVotes map[uint64]*snapshotVotes // by round
 	rng           *rand.Rand                // chooses the snapshots from which extra engines start for comparison; see shadow
 	latency       []time.Duration
-	longest       time.Duration // longest time between the first decisions of two consecutive rounds, while clients submit
-	at            int64         // when the last round was first decided
-	history
-	epochCheck
-}
-
-// outcome is how a run ends.
-type outcome struct {
-	failure *Failure // the first violation, or nil
-	done    bool
+	longest       time.Duration     // longest time between the first decisions of two consecutive rounds, while clients submit
+	at            int64             // when the last round was first decided
+	decided       []consensus.Round // each round, as the first correct node decided it
+	digests       []event.ID        // hash of the common log up to each round
+	sequences     [][]sequence      // the state after each round
 }
 
 // eventInfo is the checker's record of an event that at least one correct node has inserted.
@@ -45,7 +41,6 @@ type eventInfo struct {
 	acked   []int64      // by correct member: the time of its first event that descends from this one; 0 if none
 	ordered bool
 	stale   bool
-	anew    bool // it was created after all disks were lost; see Copies
 }
 
 // nodeRecord is the checker's record of one correct node and the rounds that it has decided.
@@ -59,22 +54,18 @@ type nodeRecord struct {
 	persisted map[event.ID]bool // events on its disk; true if it has also inserted them
 	born      uint64            // sequence number of its first own event since its process started, 0 before
 	forgot    bool              // its disk has lost data
-	copied    uint64            // the value of own when the disk of any node was last copied
-	restored  uint64            // the last round that it applied from its disk copy, after all disks were lost
 }
 
 func newChecker(w *World) *checker {
 	return &checker{
 		w:             w,
-		common:        w.newState(),
-		outcome:       &outcome{},
+		common:        newState(w.sc.Members),
 		rng:           newShadowRand(w.sc.Seed),
 		events:        make(map[event.ID]*eventInfo),
 		chains:        make([][]event.ID, w.sc.Members),
 		strong:        make(map[witnessKey]event.ID),
 		fame:          make(map[ballot]bool),
 		snapshotVotes: make(map[uint64]*snapshotVotes),
-		epochCheck:    epochCheck{base: &driver.Snapshot{}},
 	}
 }
 
@@ -148,7 +139,6 @@ func (c *checker) persist(l *nodeRecord, e *event.Event) {
 		f = c.learn(e)
 	}
 	switch {
-	case l.host.number < c.number:
 	case e.Creator != l.host.index:
 		c.chain(e)
 	case known: // the node created the event earlier, and had lost it
@@ -161,21 +151,16 @@ func (c *checker) persist(l *nodeRecord, e *event.Event) {
 // create records that a node has made an event.
 func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	e := f.event
-	if e.Seq <= l.own && c.w.lost {
-		c.recordFork(e.Creator, event.ID{}, e)
-	} else if e.Seq != l.own+1 {
+	if e.Seq != l.own+1 {
 		c.fail(NoBranch, "node %d creates its event number %d after number %d", e.Creator, e.Seq, l.own)
 	}
 	if shown := c.shown(e.Creator, e.Seq); shown != (event.ID{}) && shown != e.ID() {
-		c.recordFork(e.Creator, shown, e)
+		c.failFork(shown, e)
 	}
 	if c.w.sc.Found && c.made == 0 {
 		c.found(e)
 	}
-	if l.host.notes.Sealed {
-		c.fail(OneEpoch, "node %d creates an event in epoch %d after promising not to", e.Creator, l.host.number)
-	}
-	l.own, f.anew = e.Seq, c.w.lost
+	l.own = e.Seq
 	c.made++
 	c.w.addToTrace('m', e.Creator, int(e.Seq), nil)
 	c.acknowledge(f, e.Creator, e.Time)
@@ -183,7 +168,7 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 		l.born = e.Seq
 	}
 	e.EachTransaction(func(_ int, b []byte) {
-		if tx, ok := decode(b); ok && tx.incarnation != cmp.Or(l.host.incarnation, driver.Incarnation(l.host.number, l.born)) {
+		if tx, ok := decode(b); ok && tx.incarnation != driver.Incarnation(0, l.born) {
 			c.fail(Incarnation, "node %d uses incarnation %d, but its first event since the start was number %d", e.Creator, tx.incarnation, l.born)
 		}
 	})
@@ -217,9 +202,14 @@ func (c *checker) chain(e *event.Event) {
 	}
 	at := &(*chain)[e.Seq]
 	if *at != (event.ID{}) && *at != e.ID() {
-		c.recordFork(e.Creator, *at, e)
+		c.failFork(*at, e)
 	}
 	*at = e.ID()
+}
+
+// failFork records that a correct member has reused a sequence number.
+func (c *checker) failFork(first event.ID, second *event.Event) {
+	c.fail(NoBranch, "node %d created events %v and %v, both with sequence number %d", second.Creator, first, second.ID(), second.Seq)
 }
 
 func (c *checker) learn(e *event.Event) *eventInfo {
@@ -240,10 +230,8 @@ func (c *checker) learn(e *event.Event) *eventInfo {
 	return f
 }
 
-// acknowledge records that an event of a correct member descends from f and its ancestors. The argument stamp is that event's time. It is 0
-// if a new graph begins with transactions that were submitted before the member started.
+// acknowledge records that an event of a correct member descends from f and its ancestors. The argument stamp is that event's time.
 func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
-	stamp = max(stamp, 1)
 	stack := []*eventInfo{f}
 	for len(stack) > 0 {
 		f = stack[len(stack)-1]

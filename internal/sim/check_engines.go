@@ -38,30 +38,25 @@ func (w *World) crossCheck() {
 	}
 }
 
-// completeRecord returns the record of a correct node that saw the whole run or the whole last epoch, or nil.
+// completeRecord returns the record of a correct node that saw the whole run, or nil.
 func (w *World) completeRecord() *nodeRecord {
 	for _, l := range w.check.logs {
-		if (!l.host.crashed || l.host.away) && l.host.started && !l.forgot {
+		if !l.host.crashed && l.host.started && !l.forgot {
 			return l
 		}
 	}
 	return nil
 }
 
-// engine returns an engine without events of the current epoch.
+// engine returns an engine without events.
 func (w *World) engine() *consensus.Engine {
-	e, err := consensus.Restore(consensus.Config{Members: w.sc.Members, Mutation: w.sc.Mutation}, w.check.base.Snapshot)
-	if err != nil {
-		panic(err) // cannot happen: the snapshot is a valid start of a graph
-	}
-	return e
+	return consensus.New(consensus.Config{Members: w.sc.Members, Mutation: w.sc.Mutation})
 }
 
 // compareWithReference compares the engine with the reference implementation after each event.
 func (w *World) compareWithReference(events []*event.Event) {
 	fast := w.engine()
 	slow := reference.New(w.sc.Members, consensus.DefaultCoinPeriod, consensus.DefaultRoundsKept)
-	slow.Begin(w.check.base.Round, w.check.base.Time)
 	slow.Check()
 	var f, s event.ID // digests of the rounds that the engine (fast) and the oracle (slow) have decided
 	for i, e := range events[:min(len(events), oracleEvents)] {
@@ -109,7 +104,7 @@ func insert(in inserter, e *event.Event, digest event.ID) event.ID {
 // shuffle inserts a node's events into a new engine in another order, and checks that the engine decides the same rounds.
 func (w *World) shuffle(l *nodeRecord) {
 	s := newShuffler(l.events, w.engine(), rand.New(rand.NewPCG(w.sc.Seed, 4)))
-	digest, rounds := w.check.digestAt(w.check.base.Round), int(w.check.base.Round)
+	digest, rounds := event.ID{}, 0
 	for e := s.next(); e != nil; e = s.next() {
 		for _, r := range s.engine.Insert(e) {
 			digest = extended(digest, &r)

@@ -15,15 +15,14 @@ import (
 // it is new.
 func (c *checker) order(l *nodeRecord, r *consensus.Round) {
 	digest := extended(l.digest, r)
-	one := c.historyOf(l.host)
-	if l.rounds == len(one.decided) {
-		c.extend(l.host, r, digest)
+	if l.rounds == len(c.decided) {
+		c.extend(r, digest)
 	}
-	if l.rounds >= len(one.decided) {
+	if l.rounds >= len(c.decided) {
 		return
 	}
-	if digest != one.digests[l.rounds] {
-		want := &one.decided[l.rounds]
+	if digest != c.digests[l.rounds] {
+		want := &c.decided[l.rounds]
 		c.fail(Agreement, "node %d decides round %d with judges %v and %d events, but others with judges %v and %d events",
 			l.host.index, r.Number, r.Judges, len(r.Events), want.Judges, len(want.Events))
 	}
@@ -39,15 +38,7 @@ func (c *checker) order(l *nodeRecord, r *consensus.Round) {
 }
 
 // extend appends a round to the common log.
-func (c *checker) extend(h *host, r *consensus.Round, digest event.ID) {
-	if h.number < c.number && c.leftOut(h) {
-		c.extendPast(r, digest)
-		return
-	}
-	if h.number < c.number {
-		c.fail(OneEpoch, "node %d decides round %d in epoch %d, which is over", h.index, r.Number, h.number)
-		return
-	}
+func (c *checker) extend(r *consensus.Round, digest event.ID) {
 	if r.Number != c.rounds()+1 {
 		c.fail(RoundsInOrder, "round %d follows %d", r.Number, c.rounds())
 		return
@@ -112,7 +103,7 @@ func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
 	case f.stale:
 		c.fail(StaleNotOrdered, "round %d orders the stale event %v", round, o.Event.ID())
 	}
-	f.ordered, c.resumed = true, c.resumed || f.anew
+	f.ordered = true
 	for _, p := range f.parents {
 		if !p.ordered && p.event.BirthRound >= c.decidedAncient() {
 			c.fail(ParentFirst, "round %d orders %v before its parent", round, o.Event.ID())
@@ -139,7 +130,7 @@ func (c *checker) decidedAncient() uint64 {
 // the time was raised to follow the previous transaction. The check is skipped if nodes may lose their own events, because such a node
 // creates a first descendant again later.
 func (c *checker) timeInRange(f *eventInfo, t int64) {
-	if c.w.sc.forgets() || c.w.lost && c.number == 0 {
+	if c.w.sc.forgets() {
 		return
 	}
 	lo, hi := int64(math.MaxInt64), int64(0)
@@ -174,8 +165,7 @@ func (c *checker) rejoin(h *host, f *diskEvents) {
 	l.rounds, l.digest, l.ancient, l.own = 0, event.ID{}, 0, 0
 	if s.Round > 0 {
 		l.rounds = int(s.Round)
-		one := c.historyOf(h)
-		l.digest, l.ancient = one.digests[s.Round-1], one.decided[s.Round-1].Ancient
+		l.digest, l.ancient = c.digests[s.Round-1], c.decided[s.Round-1].Ancient
 	}
 	for _, e := range h.disk.all(f) {
 		switch {
@@ -206,7 +196,6 @@ func (c *checker) dropUnwritten() {
 
 // takeEffect applies the transactions of a round that is new to the common log, once for all nodes.
 func (c *checker) takeEffect(r *consensus.Round) {
-	before := c.common.level
 	c.common.apply(r, func(tx transaction) {
 		if tx.node < c.w.sc.liars() {
 			return
@@ -217,13 +206,7 @@ func (c *checker) takeEffect(r *consensus.Round) {
 				tx.node, call.tries, call.effects)
 		}
 	})
-	if c.common.level > before {
-		c.checkNoDowngrade()
-	}
 	c.sequences = append(c.sequences, slices.Clone(c.common.sequences))
-	if c.oneList(); c.common.ended && c.w.next == nil {
-		c.w.startNextWorld()
-	}
 }
 
 // effect records that a transaction took effect at a node.
@@ -236,12 +219,7 @@ func (c *checker) effect(h *host, tx transaction) {
 
 // applied checks the state of a node that has applied a round.
 func (c *checker) applied(h *host) {
-	one := c.historyOf(h)
-	if at := h.state.round; at > uint64(len(one.decided)) || !slices.Equal(h.state.sequences, one.sequences[at-1]) {
-		invariant := StateFollowsLog
-		if h.state.decided() || c.w.before != nil {
-			invariant = OneStream
-		}
-		c.fail(invariant, "node %d has the wrong state after round %d", h.index, at)
+	if at := h.state.round; at > uint64(len(c.decided)) || !slices.Equal(h.state.sequences, c.sequences[at-1]) {
+		c.fail(StateFollowsLog, "node %d has the wrong state after round %d", h.index, at)
 	}
 }

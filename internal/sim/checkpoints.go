@@ -91,9 +91,6 @@ type snapshotVotes struct {
 
 // certify records a node's vote for the snapshot of a round that it has applied, and checks that all nodes have the same snapshot.
 func (c *checker) certify(h *host, s *driver.Snapshot) {
-	if h.number < c.number {
-		return
-	}
 	v := c.snapshotVotes[s.Round]
 	if v == nil || c.compares(h, s.Round) {
 		if err := s.Check(c.w.sc.Members); err != nil {
@@ -121,21 +118,20 @@ func (c *checker) compares(h *host, round uint64) bool {
 	return (round/every+uint64(h.index))%max(1, compareEvery/every) == 0
 }
 
-// certified returns the hash of a round's snapshot (its anchor), and whether enough members have voted for it: a supermajority, or f+1
-// after a change of members.
+// certified returns the hash of a round's snapshot (its anchor), and whether a supermajority has voted for it.
 func (c *checker) certified(round uint64) ([32]byte, bool) {
 	v := c.snapshotVotes[round]
 	if v == nil {
 		return [32]byte{}, false
 	}
-	return v.anchor, len(v.voters) >= quorum(c.w.sc.Members) || c.w.before != nil && len(v.voters) > faults(c.w.sc.Members)
+	return v.anchor, len(v.voters) >= quorum(c.w.sc.Members)
 }
 
 // checkpointSource returns a node with a certified checkpoint that is ahead of h, or nil.
 func (w *World) checkpointSource(h *host) *host {
 	for _, i := range w.rng.Perm(len(w.check.logs)) {
 		g := w.check.logs[i].host
-		if _, ok := w.check.certified(g.disk.round); ok && g.up() && g.number == h.number && g.disk.round >= h.driver.Engine().Pending() {
+		if _, ok := w.check.certified(g.disk.round); ok && g.up() && g.disk.round >= h.driver.Engine().Pending() {
 			return g
 		}
 	}
@@ -160,7 +156,11 @@ func (h *host) adopt(giver *host) {
 	}
 	h.w.addToTrace('f', h.index, giver.index, nil)
 	h.w.say("%s takes a checkpoint of %s, of round %d", picture.Name(h.index), picture.Name(giver.index), s.Round)
-	h.restartOnEmptyDisk(h.disk.notes, h.number, h.domain)
+	h.crash()
+	full := h.disk.full
+	h.disk = h.newDisk()
+	h.disk.full, h.log.forgot = full, true
+	h.returnAfter(h.w.between(0, 10*h.w.sc.Delay))
 	if err := h.disk.install(checkpoint{round: s.Round, base: s, state: giver.disk.state.clone()}); err != nil {
 		h.w.check.fail(LogHolds, "node %d: %v", h.index, err)
 		return

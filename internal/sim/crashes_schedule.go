@@ -53,7 +53,7 @@ func (w *World) mayCrash() bool {
 	down := 0
 	for _, l := range w.check.logs {
 		h := l.host
-		if h.crashed && !h.away {
+		if h.crashed {
 			down++
 		}
 		whole := h.up() && h.driver.State() == driver.Active
@@ -84,9 +84,6 @@ func (h *host) damageDisk(fate Fate) {
 	switch fate {
 	case PowerLost:
 		h.disk.stop(true)
-		if w := h.w; w.sc.SwitchBug == SwitchesUnsynced && w.before != nil && h.disk.round == w.first.round {
-			h.installInitialState(h.disk.state) // it replays the old graph and switches to the new member list again
-		}
 	case Wiped:
 		h.disk = h.newDisk()
 	case RolledBack:
@@ -128,7 +125,7 @@ func (w *World) outage() {
 	n := len(w.check.logs)
 	count := w.between(int64(faults(w.sc.Members))+1, int64(n))
 	for _, i := range w.rng.Perm(n)[:count] {
-		if h := w.check.logs[i].host; !h.away && !w.ended {
+		if h := w.check.logs[i].host; !w.ended {
 			h.crash()
 			h.returnAfter(w.sc.Outage + w.between(0, 50*w.sc.Delay))
 		}
@@ -165,9 +162,7 @@ func (w *World) repair() {
 }
 
 // lost reports whether the node needs another node's checkpoint.
-func (h *host) lost() bool {
-	return h.lacksState() || h.driver.State() == driver.Lost && !h.state.ended
-}
+func (h *host) lost() bool { return h.driver.State() == driver.Lost }
 
 // fetchCheckpoint fetches another node's checkpoint if this node cannot catch up from events.
 func (h *host) fetchCheckpoint() {
@@ -184,7 +179,7 @@ func (h *host) fetchCheckpoint() {
 		h.fetching = false
 		if giver := w.checkpointSource(h); giver != nil && h.lost() {
 			h.adopt(giver)
-		} else if !h.fetchBeginning() {
+		} else {
 			h.fetchCheckpoint()
 		}
 	})

@@ -1,9 +1,6 @@
 package sim
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 // short is a run of a few rounds in which nodes take snapshots.
 func short(members int) Scenario {
@@ -51,7 +48,7 @@ func everyPoint(t *testing.T, sc Scenario, every int) {
 // TestCrashKinds runs each sort of crash a few times and looks whether nodes died at all.
 func TestCrashKinds(t *testing.T) {
 	t.Parallel()
-	for _, k := range slices.Concat(crashKinds, copyKinds) {
+	for _, k := range crashKinds {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
 			lives, full := 0, false

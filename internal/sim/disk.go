@@ -27,9 +27,6 @@ type disk struct {
 	full   bool           // writing fails now and then, or always
 	buffer []byte         // reused for encoding snapshots
 	late   []store.Record // records that the bug WritesLate has not written yet
-	notes  []byte         // encoded epoch.Notes
-	epoch  uint64         // the epoch of the log and the checkpoint
-	domain event.Domain   // signature domain of that epoch
 }
 
 // checkpoint is the data from which a node starts: the state after a round, the driver's snapshot of that round, and the segment with which
@@ -52,7 +49,7 @@ const (
 )
 
 func newDisk(sc *Scenario, seed uint64) disk {
-	return disk{files: faultfs.New(seed), synced: sc.Sync, bug: sc.DiskBug}
+	return disk{files: faultfs.New(seed), synced: sc.Sync, bug: sc.DiskBug, checkpoint: checkpoint{state: newState(sc.Members)}}
 }
 
 // diskEvents holds the events that a process reads at the start: those before its checkpoint and those after it.
@@ -68,7 +65,7 @@ func (d *disk) open() (diskEvents, error) {
 	}
 	d.log = log
 	if d.round > 0 {
-		if d.base, err = driver.DecodeSnapshot(what.Base, d.domain); err != nil {
+		if d.base, err = driver.DecodeSnapshot(what.Base, domain); err != nil {
 			return diskEvents{}, err
 		}
 		d.read = true
@@ -84,7 +81,7 @@ func (d *disk) open() (diskEvents, error) {
 func (d *disk) events() (f diskEvents, err error) {
 	into := func(list *[]*event.Event) func([]byte) error {
 		return func(record []byte) error {
-			e, _, err := event.Decode(record, d.domain)
+			e, _, err := event.Decode(record, domain)
 			*list = append(*list, e)
 			return err
 		}
@@ -245,7 +242,7 @@ func (d *disk) snapshot() *driver.Snapshot {
 		if err != nil {
 			panic(err) // this file is never corrupted
 		}
-		s, err := driver.DecodeSnapshot(b, d.domain)
+		s, err := driver.DecodeSnapshot(b, domain)
 		if err != nil {
 			panic(err) // the node wrote it itself
 		}

@@ -23,11 +23,7 @@ const (
 // newDisk returns an empty disk.
 func (h *host) newDisk() disk {
 	h.disks++
-	d := newDisk(&h.w.sc, h.w.sc.Seed<<16+uint64(h.index)<<8+h.disks)
-	if d.state = h.w.newState(); h.w.before != nil {
-		d.epoch, d.domain = h.number, h.domain
-	}
-	return d
+	return newDisk(&h.w.sc, h.w.sc.Seed<<16+uint64(h.index)<<8+h.disks)
 }
 
 // openDisk reads the disk of a starting process. It returns false if the process crashes meanwhile or an invariant is violated.

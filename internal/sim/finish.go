@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -26,20 +25,17 @@ const (
 // scheduleEnd ends the load and the faults once enough rounds are decided.
 func (w *World) scheduleEnd() {
 	w.after(10*w.sc.Delay, func() {
-		last := w.last()
-		enough := last.check.rounds() >= cmp.Or(last.enough, w.sc.Rounds) && last.sc.Switches == 0 && w.now >= startTime+w.sc.Span && !w.restoring()
+		enough := w.check.rounds() >= w.sc.Rounds && w.now >= startTime+w.sc.Span
 		switch {
 		case w.sc.Safety && (enough || w.now > startTime+safetyTime):
 			w.check.done = true
 		case enough:
 			w.ended = true
-			for each := w; each != nil; each = each.next {
-				each.heal()
-				each.repair()
-			}
-			last.drain(last.check.rounds()+drainRounds, w.now+drainTime)
+			w.heal()
+			w.repair()
+			w.drain(w.check.rounds()+drainRounds, w.now+drainTime)
 		case w.now > startTime+loadTime+w.sc.Outage:
-			w.check.fail(last.livenessInvariant(), "only %d rounds were decided in time: %s", last.check.rounds(), last.describe())
+			w.check.fail(Liveness, "only %d rounds were decided in time: %s", w.check.rounds(), w.describe())
 		default:
 			w.scheduleEnd()
 		}
@@ -57,7 +53,7 @@ func (w *World) drain(round uint64, deadline int64) {
 		w.idle(tries)
 		return
 	case w.check.rounds() > round || w.now > deadline:
-		w.check.fail(w.livenessInvariant(), "transactions are still unordered after the faults ended: %s", w.describe())
+		w.check.fail(Liveness, "transactions are still unordered after the faults ended: %s", w.describe())
 		return
 	}
 	w.after(10*w.sc.Delay, func() { w.drain(round, deadline) })
@@ -67,7 +63,7 @@ func (w *World) drain(round uint64, deadline int64) {
 // may stay there until it is too old to be ordered.
 func (w *World) drained() bool {
 	for _, l := range w.check.logs {
-		if l.host.returns || l.host.away || w.before != nil && l.host.lacksState() {
+		if l.host.returns {
 			return false
 		}
 		if l.host.crashed {
@@ -116,13 +112,10 @@ func (w *World) publish() {
 // describe returns the status of each correct node as text.
 func (w *World) describe() string {
 	var b strings.Builder
-	if w.before != nil {
-		b.WriteString(w.before.describe())
-	}
 	for _, l := range w.check.logs {
 		s := l.host.driver.Status()
-		fmt.Fprintf(&b, "\n  node %d: epoch %d, crashed %v, state %d, pending %d, ancient %d, own %d, unordered %d, ",
-			l.host.index, l.host.number, l.host.crashed, s.State, s.Pending, s.Ancient, s.Own, s.Unordered)
+		fmt.Fprintf(&b, "\n  node %d: crashed %v, state %d, pending %d, ancient %d, own %d, unordered %d, ",
+			l.host.index, l.host.crashed, s.State, s.Pending, s.Ancient, s.Own, s.Unordered)
 		fmt.Fprintf(&b, "waiting %d, missing %d, applied %d, unanswered %d, dropped %d",
 			s.Waiting, s.Missing, l.host.state.round, l.host.source.waiting, s.Dropped)
 	}

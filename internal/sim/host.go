@@ -37,13 +37,6 @@ type host struct {
 	backlog      []consensus.Round           // rounds that are decided and not applied yet
 	paused       bool                        // its process is paused
 	held         []func()
-	program      program
-	copies       []diskCopy // copies of its disk
-	leaving      int        // anyMoment or afterEvent if it is to be stopped and copied, else 0
-	away         bool       // the node has not joined this world's member list yet, or has moved on; see members.go
-	incarnation  uint64     // its driver.Incarnation, if carried over from the previous member list; else 0
-	epochState
-	switchState
 }
 
 // populate creates the hosts of a member, or its puppet (a Byzantine member without a driver).
@@ -64,14 +57,8 @@ func (w *World) populate(index int) {
 		h := w.newHost(index)
 		m.hosts = []*host{h}
 		w.check.join(h)
-		if !h.away {
-			h.openDisk()
-		}
+		h.openDisk()
 		h.correct = true
-		if w.list != nil && !h.away {
-			w.machines[index].host = h
-			w.after(0, h.stepSwitch)
-		}
 	}
 }
 
@@ -80,19 +67,14 @@ const foundingGap = 5e9
 
 func (w *World) newHost(index int) *host {
 	h := &host{w: w, index: index, connected: make([]bool, w.sc.Members)}
-	h.number, h.domain = w.check.number, w.check.domain
 	h.snapshots = make(map[uint64]*driver.Snapshot)
 	h.source = &source{host: h}
 	h.localClock = w.newClock(index)
 	h.disk, h.backup = h.newDisk(), h.newDisk()
 	h.state = h.disk.state.clone()
-	h.openEpoch(true)
 	h.driver = driver.New(h.config())
 	start := int64(0)
 	switch {
-	case w.before != nil:
-		h.waitForMachine()
-		return h
 	case w.sc.Found:
 		start = int64(index) * w.between(0, foundingGap)
 	case w.sc.Late:
@@ -108,10 +90,9 @@ func (h *host) config() driver.Config {
 	return driver.Config{
 		Members: w.sc.Members,
 		Self:    h.index,
-		Domain:  h.domain,
-		Epoch:   h.number,
+		Domain:  domain,
 		Source:  h.source,
-		Durable: w.sc.Found || w.sc.Copied > 0,
+		Durable: w.sc.Found,
 		Coin:    coin,
 		Sign:    func(e *event.Event) error { e.Signature[1] = coin(); return nil },
 		Engine: consensus.Config{
@@ -119,11 +100,10 @@ func (h *host) config() driver.Config {
 		},
 		// A transport's queue must have room for several messages. If an answer is larger than the queue, it is
 		// dropped with the whole queue every time, and the peer never catches up.
-		Limits:   driver.Limits{KeptEvents: w.sc.Kept, MessageBytes: w.sc.Queue / 4, MessageEvents: h.messageLimit()},
+		Limits:   driver.Limits{KeptEvents: w.sc.Kept, MessageBytes: w.sc.Queue / 4},
 		Policy:   driver.Policy{RoundRobinWait: h.roundRobinWait()},
 		Mutation: w.sc.DriverMutation,
 
-		Forgotten: h.notes.Forgotten,
 		Exclusive: h.index >= w.sc.liars(), // two Byzantine hosts with one key must keep running
 	}
 }
@@ -138,7 +118,6 @@ func (h *host) receivesFrom(from int) bool {
 
 func (h *host) start() {
 	h.started = true
-	h.hold()
 	h.connectAll()
 	h.handleReady()
 	if h.correct {
@@ -173,13 +152,12 @@ func (h *host) connect(peer int, up bool) {
 	} else {
 		h.driver.Disconnected(peer)
 	}
-	h.recordConnection(peer, up)
 	h.handleReady()
 }
 
 func (h *host) receive(from int, m *event.Message) {
 	h.whenAwake(func() {
-		if h.up() && !h.lacksState() {
+		if h.up() {
 			h.driver.Receive(from, m, h.clock())
 			h.handleReady()
 		}
@@ -215,7 +193,6 @@ func (h *host) handleReady() {
 	}
 	h.driver.Advance()
 	h.fetchCheckpoint()
-	h.hold()
 	h.setTimer()
 }
 

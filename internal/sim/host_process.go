@@ -34,8 +34,9 @@ func (h *host) write(events []*event.Event) bool {
 	if !h.correct {
 		return true
 	}
-	urgent := h.urgent(events)
-	if len(events) > 0 || urgent && len(h.disk.held) > 0 {
+	// Only events that the node has just created must be synced at once.
+	urgent := h.driver.Started() && slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == h.index })
+	if len(events) > 0 {
 		err := h.disk.append(events, urgent)
 		if h.crashedInIO() {
 			return false
@@ -46,7 +47,7 @@ func (h *host) write(events []*event.Event) bool {
 		}
 		h.flushLater()
 	}
-	return !h.stopForCopy(urgent) && !h.crashPoint()
+	return !h.crashPoint()
 }
 
 // applyReady applies the decided rounds, at once or, if applying is slow, later.
@@ -55,7 +56,7 @@ func (h *host) applyReady(r *driver.Ready) {
 		return
 	}
 	idle := len(h.backlog) == 0
-	h.backlog = append(h.backlog, h.dropAfterEpochEnd(r.Ordered)...)
+	h.backlog = append(h.backlog, r.Ordered...)
 	for _, s := range r.Snapshots {
 		h.snapshots[s.Round] = &s
 	}
@@ -89,9 +90,6 @@ func (h *host) applyLater() {
 func (h *host) apply() {
 	r := &h.backlog[0]
 	h.backlog = h.backlog[1:]
-	if h.state.ended {
-		return
-	}
 	if r.Number != h.state.round+1 {
 		h.w.check.fail(StateFollowsLog, "node %d applies round %d after %d", h.index, r.Number, h.state.round)
 	}
@@ -102,9 +100,7 @@ func (h *host) apply() {
 		h.w.check.effect(h, tx)
 	})
 	h.w.check.applied(h)
-	if !h.state.ended {
-		h.reportSnapshot(r.Number)
-	}
+	h.reportSnapshot(r.Number)
 }
 
 // crash ends the process.
@@ -115,7 +111,7 @@ func (h *host) crash() {
 		h.log.forgot = true
 	}
 	h.disk.stop(false)
-	h.replaying, h.taking, h.switchState = false, nil, switchState{}
+	h.replaying, h.taking = false, nil
 	h.life++
 	h.w.members[h.index].life++
 	h.timer++
@@ -127,9 +123,6 @@ func (h *host) crash() {
 
 // restart starts a new process with the data on disk.
 func (h *host) restart() {
-	if h.away {
-		return
-	}
 	h.crashed = false
 	h.w.addToTrace('r', h.index, 0, nil)
 	h.w.say("%s starts again", picture.Name(h.index))
@@ -138,27 +131,13 @@ func (h *host) restart() {
 	if !ok {
 		return
 	}
-	h.openEpoch(h.disk.round == 0 && len(f.tail) == 0)
 	h.state, h.backlog = h.disk.state.clone(), nil
-	h.state.supports = h.program.supports
-	h.resetProgram()
 	clear(h.snapshots)
 	h.w.check.rejoin(h, &f)
-	if h.carried {
-		h.source.rewind(h.state.sequences[h.index])
-	} else {
-		h.incarnation = 0
-		h.source.resubmit()
-	}
+	h.source.resubmit()
 	if h.replay(&f); h.crashed {
 		return
 	}
-	h.w.check.recovered(h)
-	if h.outdated() {
-		h.beginNextEpoch()
-		return
-	}
-	h.scheduleRecoveryCheck(0)
 	h.connectAll()
 	h.w.eachHost(func(o *host) { o.connect(h.index, true) })
 	h.handleReady()
@@ -175,7 +154,6 @@ func (h *host) replay(f *diskEvents) {
 		}
 		h.driver = d
 	}
-	h.hold()
 	life := h.life
 	h.replaying = true
 	for piece := range slices.Chunk(f.tail, 64) {

@@ -35,7 +35,6 @@ const (
 	EffectOnce        = "effect once"
 	StateFollowsLog   = "state follows the log"
 	StaleIsHeld       = "stale is held"
-	AllFollow         = "all follow a rise"
 	AncientRises      = "ancient only rises"
 	RestoredAlike     = "restored goes on alike"
 	AnchorsAgree      = "anchors agree"
@@ -50,11 +49,6 @@ const (
 	Idle              = "idle"
 	FoundedByAll      = "founded by all"
 	NoPanic           = "no panic"
-	OneEpoch          = "one epoch"
-	NothingLost       = "newest copy counts"
-	OneList           = "one list"
-	OneStream         = "one stream"
-	NewListOrders     = "the new list orders"
 )
 
 // Invariants lists all invariants, in the terms of docs/internals/consensus.md. Those with number 0 concern a single node; the rest rely on them.
@@ -77,7 +71,6 @@ var Invariants = []Invariant{
 	{11, StaleIsHeld, "a node only reports events as stale that it has inserted"},
 	{11, EffectOnce, "a transaction takes effect at most once for each time that a client submitted it"},
 	{11, StateFollowsLog, "a node's applied state matches the common log, even after crashes"},
-	{11, AllFollow, "when the machine rises to a level, no older program can start on a correct node's disk"},
 	{12, AncientRises, "the birth round below which events are ancient never falls"},
 	{13, RestoredAlike, "a node started from a snapshot decides the same rounds as one that kept running"},
 	{13, AnchorsAgree, "all correct nodes compute the same hash (anchor) for the snapshot of a round"},
@@ -86,16 +79,11 @@ var Invariants = []Invariant{
 	{16, OneTrace, "two runs with the same seed take the same steps"},
 	{17, Liveness, "after the faults have ended, all transactions of correct nodes are ordered within a bounded number of rounds"},
 	{18, Idle, "an idle cluster creates no events; it orders a single new transaction, and then is idle again"},
-	{19, OneList, "no two member lists share a signature domain, and each list has one successor, approved by correct members"},
-	{20, OneStream, "the stream has no gap, repetition or fork across a change of members"},
-	{21, NewListOrders, "after the faults have ended, all correct members of the last member list have joined it and order transactions"},
 	{0, TakenInOnce, "a node inserts each event at most once"},
 	{0, PersistBeforeSend, "a node only sends events that it has written to disk"},
 	{0, Incarnation, "the number of a node's run (incarnation) derives from the first event that it creates after a start"},
 	{0, LogHolds, "a reopened log has the written events without a gap, including all that no fault can have removed"},
 	{0, FoundedByAll, "in a new cluster with empty disks, no event is created before all members have started"},
-	{0, OneEpoch, "no node creates an event after promising to end the epoch, and no round is decided in an epoch that has ended"},
-	{0, NothingLost, "a new epoch's state includes every round that the members who agreed on it had applied"},
 	{0, NoPanic, "nothing panics"},
 }
 
@@ -126,9 +114,6 @@ func Describe(name string) string {
 // consensus.Observer.
 type observer struct{ h *host }
 
-// counts reports whether the node is correct and in the current epoch, so that its results are compared.
-func (o observer) counts() bool { return o.h.correct && o.h.number == o.h.w.check.number }
-
 // ballot is a candidate in the election of a round.
 type ballot struct {
 	round     uint64
@@ -144,7 +129,7 @@ type witnessKey struct {
 
 // StronglySeen implements consensus.Observer.
 func (o observer) StronglySeen(pending uint64, round int64, w *event.Event) {
-	if !o.counts() {
+	if !o.h.correct {
 		return
 	}
 	c, at, id := o.h.w.check, witnessKey{pending, round, w.Creator}, w.ID()
@@ -165,7 +150,7 @@ func (o observer) Tally(voter *event.Event, electors int) {
 
 // Fame implements consensus.Observer.
 func (o observer) Fame(pending uint64, candidate *event.Event, famous bool, distance int64) {
-	if !o.counts() {
+	if !o.h.correct {
 		return
 	}
 	o.h.w.elections.note(pending, candidate.ID(), distance)

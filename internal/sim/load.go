@@ -1,10 +1,6 @@
 package sim
 
-import (
-	"cmp"
-
-	"github.com/foxmq/foxmq/internal/consensus/event"
-)
+import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Load has the parameters of the load: each correct node submits a transaction every Gap ns on average. With Bursts, it
 // pauses now and then.
@@ -16,7 +12,7 @@ type Load struct {
 // submit submits a transaction and schedules the next one.
 func (h *host) submit() {
 	w := h.w
-	if w.ended || h.away {
+	if w.ended {
 		return
 	}
 	h.whenAwake(h.submitOne)
@@ -41,13 +37,12 @@ func (h *host) submitOne() {
 
 // source simulates the clients of a node. After a crash they submit unanswered transactions again.
 type source struct {
-	host     *host
-	calls    []call   // indexed by transaction.client
-	queue    []uint64 // indices of the calls submitted since the node's last start, in order
-	next     int      // index in queue of the next call to put into an event
-	tag      uint64   // number of this run of the node (driver.Incarnation); 0 before its first event with payload
-	commands [][]byte // membership commands that wait for an event
-	waiting  int      // number of unanswered calls
+	host    *host
+	calls   []call   // indexed by transaction.client
+	queue   []uint64 // indices of the calls submitted since the node's last start, in order
+	next    int      // index in queue of the next call to put into an event
+	tag     uint64   // number of this run of the node (driver.Incarnation); 0 before its first event with payload
+	waiting int      // number of unanswered calls
 }
 
 // call is a transaction as its client sees it.
@@ -77,25 +72,12 @@ func (s *source) resubmit() {
 
 // Waiting implements driver.Source.
 func (s *source) Waiting() bool {
-	if s.host.state.ended {
-		return false
-	}
-	return s.host.program.rise != nil || len(s.commands) > 0 || s.next < len(s.queue) && (s.host.correct || !s.host.w.ended)
+	return s.next < len(s.queue) && (s.host.correct || !s.host.w.ended)
 }
 
 // Fill implements driver.Source.
 func (s *source) Fill(dst []byte, incarnation uint64, limit int) []byte {
-	if s.host.state.ended {
-		return dst
-	}
-	incarnation = cmp.Or(s.host.incarnation, incarnation)
 	s.tag = incarnation
-	for ; len(s.commands) > 0; s.commands = s.commands[1:] {
-		dst = event.AppendTransaction(dst, s.commands[0])
-	}
-	if rise := s.host.program.rise; rise != nil {
-		dst, s.host.program.rise = event.AppendTransaction(dst, rise), nil
-	}
 	for s.next < len(s.queue) && len(dst)+transactionSize+1 <= limit {
 		tx := transaction{s.host.index, incarnation, uint64(s.next), s.queue[s.next]}
 		dst = event.AppendTransaction(dst, tx.encode())

@@ -49,26 +49,7 @@ var planted = []struct {
 	{"committed unsynced", disks(CommitsUnsynced), "power", 0, 0, LogHolds},
 	// Parents are missing in what the log holds behind the snapshot.
 	{"rotated late", often(disks(RotatesLate)), "kill", 0, 0, Liveness},
-	// A node rises as soon as it has promised the level, so it applies some transactions at a higher level than others do.
-	{"rises early", upgrades(RisesEarly), "upgrades", 0, 0, StateFollowsLog},
-	// The old program starts again while the node's promise is valid, and cannot follow.
-	{"goes back", upgrades(GoesBack), "upgrades", 0, 0, AllFollow},
 	{"trimmed too far", disks(TrimsTooFar), "kill", 0, 0, LogHolds},
-	// Too many members have lost events that they signed, and one of them reuses a sequence number.
-	{"begins anyhow", restored(BeginsAnyhow), "old copies", 4, 0, NoBranch},
-	// Members recover without one that their operators gave up. It returns with a different state.
-	{"keeps its state", restored(KeepsItsState), "old copies", 4, 0, OneEpoch},
-	// A member is sent events that it has, again and again, and never the one that it requests.
-	{"oldest events first", inDriver(driver.OldestFirst), "old copies", 4, 0, Liveness},
-	// Members are added, and removed again.
-	{"a domain that returns", switches(DomainReturns), "equal", 1, 0, OneList},
-	// Those that lack an event of the last round never get it, and too few vote.
-	{"lets go at once", switches(LetsGoAtOnce), "lossy", 4, 0, NewListOrders},
-	// The rest of the rounds that the link names is missing in the stream.
-	{"switches at the index", switches(SwitchesAtIndex), "equal", 4, 0, OneStream},
-	{"joins without the state", switches(JoinsWithout), "equal", 4, 0, OneStream},
-	// All make their first events of the new graph a second time.
-	{"no sync at the switch", switches(SwitchesUnsynced), "blackout", 4, 0, NoBranch},
 }
 
 // engine plants a bug into the engine of every node.
@@ -88,17 +69,6 @@ func often(plant func(*Scenario)) func(*Scenario) {
 	}
 }
 
-// upgrades plants a bug into how nodes rise to the next machine level.
-func upgrades(b UpgradeBug) func(*Scenario) { return func(s *Scenario) { s.UpgradeBug = b } }
-
-// restored plants a bug into nodes that are started from copies of their disks.
-func restored(b RestoredBug) func(*Scenario) { return func(s *Scenario) { s.RestoredBug = b } }
-
-// switches has the members change, and plants a bug into how nodes switch.
-func switches(b SwitchBug) func(*Scenario) {
-	return func(s *Scenario) { s.Switches, s.SnapshotEvery, s.SwitchBug = 2, 8, b }
-}
-
 // TestMutations plants known bugs into every node. Runs must notice each within a few seeds, and pass
 // without it.
 func TestMutations(t *testing.T) {
@@ -106,7 +76,7 @@ func TestMutations(t *testing.T) {
 		t.Run(bug.name, func(t *testing.T) {
 			t.Parallel()
 			for s := uint64(1); s <= mutationSeeds; s++ {
-				if s > 1 || bug.kind == "upgrades" {
+				if s > 1 {
 					skipIfShort(t)
 				}
 				sc, err := Named(bug.kind, s*max(1, bug.every))
@@ -118,9 +88,6 @@ func TestMutations(t *testing.T) {
 				}
 				sound := sc
 				bug.plant(&sc)
-				if sc.Switches > 0 {
-					switches(NoSwitchBug)(&sound)
-				}
 				if !consensus.MutationsBuilt && (sc.Mutation != 0 || sc.DriverMutation != 0) {
 					t.Skip("needs -tags mutations")
 				}

@@ -183,10 +183,9 @@ func (n *network) send(from, to int, m *event.Message) {
 		departs = p.departs - w.now
 	}
 	life := w.members[to].life // a connection ends with the process
-	epoch := w.epochOf(from)
 	deliver := func() {
 		if life == w.members[to].life && !n.cut[from][to] && !p.lost {
-			w.deliver(from, to, epoch, m)
+			w.deliver(from, to, m)
 		}
 	}
 	w.after(departs+n.delay(from, to)+n.held(), deliver)
@@ -213,8 +212,8 @@ func (w *World) tellLost(from, to int) {
 	}
 }
 
-// deliver gives a message of the given epoch to the member's nodes, or to its puppet (a Byzantine member without a driver).
-func (w *World) deliver(from, to int, epoch uint64, m *event.Message) {
+// deliver gives a message to the member's nodes, or to its puppet (a Byzantine member without a driver).
+func (w *World) deliver(from, to int, m *event.Message) {
 	w.addToTrace('d', from, to, nil)
 	w.watchMessage(from, to, m)
 	if w.chance(0.05) {
@@ -225,7 +224,7 @@ func (w *World) deliver(from, to int, epoch uint64, m *event.Message) {
 		t.puppet.receive(from, m)
 	}
 	for _, h := range t.hosts {
-		if h.receivesFrom(from) && h.number == epoch {
+		if h.receivesFrom(from) {
 			h.receive(from, m)
 		}
 	}

@@ -29,9 +29,6 @@ type Scenario struct {
 	Clocks
 	Pauses
 	Crashes
-	Upgrades
-	Copies
-	Changes
 	Liars
 	Turns
 }
@@ -45,12 +42,12 @@ type kind struct {
 
 // kinds returns all kinds. Each is defined in the file of its faults.
 func kinds() []kind {
-	return append(faultKinds(), kind{"members", 0, changing}, kind{"turns", 0, roundRobin})
+	return append(faultKinds(), kind{"turns", 0, roundRobin})
 }
 
-// faultKinds returns the kinds that the kinds "members" and "turns" build on.
+// faultKinds returns the kinds that the kind "turns" builds on.
 func faultKinds() []kind {
-	return slices.Concat(mixedKinds, networkKinds, clockKinds, pauseKinds, crashKinds, copyKinds, upgradeKinds, liarKinds)
+	return slices.Concat(mixedKinds, networkKinds, clockKinds, pauseKinds, crashKinds, liarKinds)
 }
 
 // mixedKinds combine faults of all classes.
@@ -106,7 +103,7 @@ func (k kind) scenario(seed uint64, r *rand.Rand) Scenario {
 // drawMode turns one seed in eight into a safety test, in which faults never end, and adds network faults to it.
 func (s *Scenario) drawMode() {
 	r := rand.New(rand.NewPCG(s.Seed, 3))
-	if r.IntN(8) > 0 || s.Copied > 0 {
+	if r.IntN(8) > 0 {
 		return
 	}
 	s.Safety = true
@@ -163,7 +160,7 @@ type Turns struct {
 // roundRobin adds round robin to a scenario of any other kind, with waits that range from too short to ample.
 func roundRobin(s *Scenario, r *rand.Rand) {
 	pick(r, faultKinds()...).draw(s, r)
-	*s = s.Resized(min(s.Members, maxListMembers))
+	*s = s.Resized(min(s.Members, 7)) // larger clusters take too long
 	s.Turns = Turns{Turn: s.Delay * pick[int64](r, 1, 2, 4), Hasty: pick(r, 0, 0, 0, 1, 2)}
 }
 

@@ -124,11 +124,8 @@ const maxGap = 1e9
 // faulty returns the number of members that are not correct or never return.
 func (s *Scenario) faulty() int { return s.liars() + s.Stopped + s.Dead }
 
-// valid reports whether the scenario is within the protocol's assumptions: at most f faulty members, f ≥ 1 if copies are
-// restored, and snapshots if members change.
-func (s *Scenario) valid() bool {
-	return s.faulty() <= faults(s.Members) && (s.Copied == 0 || faults(s.Members) > 0) && (s.Switches == 0 || s.SnapshotEvery > 0)
-}
+// valid reports whether the scenario is within the protocol's assumptions: at most f faulty members.
+func (s *Scenario) valid() bool { return s.faulty() <= faults(s.Members) }
 
 // Resized returns the scenario with another number of members. It reduces the number of faulty ones if necessary.
 func (s Scenario) Resized(members int) Scenario {

@@ -93,12 +93,6 @@ func TestOnceFailed(t *testing.T) {
 			"rounds=50 delay=1000000 jitter=0.5 loss=0.05 duplicates=0.05 gap=3000000 schemers=1 scheme=fork_at_witness",
 		"a forker's first events left no room for the branch that others had decided by": "seed=20024 kind=orphans " +
 			"members=5 rounds=50 delay=1000000 jitter=0.5 loss=0.01 gap=3000000 skew=10000000 schemers=1 scheme=orphans",
-		"the log of a node that was given up decided one more round": "seed=5353 kind=old_copies members=4 rounds=50 " +
-			"delay=10000000 jitter=1 loss=0.05 gap=30000000 kill=0.0002 down=1 away=500000000 sync=true snapshotevery=8 " +
-			"checkpointgap=200000000 copied=2 apart=50000000 images=true maymiss=true answer=16",
-		"an event that was written and not taken in counted as not written": "seed=1263 kind=old_copies members=7 " +
-			"rounds=1 delay=10000000 jitter=0.1 gap=30000000 kill=0.0005 down=1 away=500000000 sync=true snapshotevery=8 " +
-			"copied=1 apart=50000000 answer=16",
 	} {
 		s, err := Parse(line)
 		if err != nil {

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
@@ -45,25 +43,16 @@ func decode(b []byte) (transaction, bool) {
 type state struct {
 	round     uint64
 	sequences []sequence // by member
-	level     uint64     // level of the state machine
-	supports  uint64     // the highest level that the node's program supports; not part of the replicated state
-	time      int64      // consensus time of the last event
-	last      int64      // consensus time of that event's last transaction
-
-	world *World // nil: members do not change
-	poll  *membership.Poll
-	ended bool // the last round before a change of members has been applied
 }
 
 // sequence tracks a member's transactions: the number that the next one must have, and how many have taken effect.
 type sequence struct {
 	incarnation, number uint64
 	effects             int
-	weight              uint64 // sum of the machine level at each effective transaction, so that the level affects the state
 }
 
 func newState(members int) state {
-	return state{sequences: make([]sequence, members), level: level.First, supports: level.Highest}
+	return state{sequences: make([]sequence, members)}
 }
 
 func (s *state) clone() state {
@@ -74,31 +63,16 @@ func (s *state) clone() state {
 
 // apply applies a round's transactions, and calls effect for each that takes effect.
 func (s *state) apply(r *consensus.Round, effect func(transaction)) {
-	if s.ended {
-		return
-	}
 	for i := range r.Events {
 		e := r.Events[i].Event
-		s.time = r.Events[i].Time
-		s.last = s.time + int64(max(0, e.Transactions()-1))*1000
 		e.EachTransaction(func(_ int, b []byte) {
-			t, ok := decode(b)
-			switch {
-			case s.decided() && s.world.sc.SwitchBug == SwitchesAtIndex && s != &s.world.check.common:
-			case !ok:
-				s.applyCommand(e.Creator, b)
-				s.rise(b)
-			case t.node == e.Creator && s.sequences[t.node].take(&t):
-				s.sequences[t.node].weight += s.level
+			if t, ok := decode(b); ok && t.node == e.Creator && s.sequences[t.node].take(&t) {
 				effect(t)
 			}
 		})
 	}
-	s.round, s.ended = r.Number, s.decided() && r.Number%s.world.sc.SnapshotEvery == 0
+	s.round = r.Number
 }
-
-// decided reports whether the next member list is decided.
-func (s *state) decided() bool { return s.poll != nil && s.poll.Decided != nil }
 
 // take reports whether a transaction takes effect, and if so counts it.
 func (t *sequence) take(tx *transaction) bool {

@@ -31,9 +31,6 @@ func (w *World) Events(member int) []*event.Event {
 // say passes a description to the watcher, if there is one.
 func (w *World) say(format string, args ...any) {
 	if w.watch != nil {
-		if w.before != nil {
-			format = fmt.Sprintf("list %d: %s", w.list.Number, format)
-		}
 		w.watch(w.steps, time.Duration(w.now-startTime), fmt.Sprintf(format, args...))
 	}
 }

@@ -4,17 +4,16 @@
 // first violation.
 //
 // A [Scenario] describes a run. It has an embedded struct for each class of faults. Each struct is defined next to the
-// scenarios that use it, in network.go, clocks.go, crashes.go, crashes_schedule.go, copies.go, upgrades.go, members.go or
-// byzantine.go.
+// scenarios that use it, in network.go, clocks.go, crashes.go, crashes_schedule.go or byzantine.go.
 //
 // Other files:
 //
-//   - a node: host.go, host_process.go (starts and crashes), disk.go, disk_faults.go, checkpoints.go, epochs.go
+//   - a node: host.go, host_process.go (starts and crashes), disk.go, disk_faults.go, checkpoints.go
 //   - Byzantine members: byzantine_*.go
 //   - invariants: invariant.go lists them, check*.go check them
 //   - failures: shrink.go simplifies a failing scenario
 //
-// docs/internals/testing.md is the user's guide.
+// docs/internals/testing.md is the user's guide. Restores, changes of members and upgrades are tested with whole servers, in test/lives.
 //
 // # Concurrency
 //
@@ -47,8 +46,16 @@ type Result struct {
 // startTime is the virtual time at which every run starts, in ns since 1970.
 const startTime = 1_700_000_000e9
 
-// timeline holds the virtual time and the scheduler. A run has one World for each member list, and they all share the timeline.
-type timeline struct {
+// domain is the signature domain of all events.
+var domain event.Domain
+
+// World is one simulated cluster.
+type World struct {
+	sc      Scenario
+	net     *network
+	members []member
+	check   *checker
+
 	rng            *rand.Rand
 	checkpointRand *rand.Rand // decides when checkpoints are committed
 	now            int64      // virtual time in ns since 1970
@@ -59,22 +66,9 @@ type timeline struct {
 	trace          hash.Hash
 	ended          bool // clients have stopped submitting transactions, and the faults are over
 	watch          Watch
-	all            []*machine // all machines, if members change
-}
-
-// World is one simulated cluster with a fixed list of members. A change of members starts a new World.
-type World struct {
-	*timeline
-	sc      Scenario
-	net     *network
-	members []member
-	check   *checker
-	cuts    []string // the cut links that were last reported to the watcher
-	solo    bool     // World.publish has submitted its single transaction to the idle cluster
-
-	elections elections
-	restoration
-	listChain
+	cuts           []string // the cut links that were last reported to the watcher
+	solo           bool     // World.publish has submitted its single transaction to the idle cluster
+	elections      elections
 }
 
 // member is an entry of the address book. It is run by a correct node or by a Byzantine one (see Liars).
@@ -101,14 +95,14 @@ func (action) Moved(int) {}
 
 // New returns the world of a scenario, ready to run.
 func New(sc Scenario) *World {
-	w := &World{sc: sc, timeline: &timeline{
+	w := &World{
+		sc:             sc,
 		rng:            rand.New(rand.NewPCG(sc.Seed, 1)),
 		checkpointRand: newCheckpointRand(sc.Seed),
 		now:            startTime,
 		trace:          sha256.New(),
-	}}
-	w.initMembers()
-	w.elections = make(elections)
+		elections:      make(elections),
+	}
 	w.net = newNetwork(w)
 	w.check = newChecker(w)
 	w.members = make([]member, sc.Members)
@@ -124,43 +118,29 @@ func (w *World) after(ns int64, do func()) {
 	w.actions.Push(action{w.now + max(ns, 0), w.counter, do})
 }
 
-// schedule schedules the faults, and the operators who change the members.
-func (w *World) schedule() {
+// Run runs the scenario. The failure is nil unless an invariant was violated.
+func (w *World) Run() (Result, *Failure) {
 	w.scheduleNetworkFaults()
 	w.scheduleCrashes()
 	w.schedulePauses()
-	w.scheduleUpgrades()
-	w.scheduleCopies()
-	if w.sc.Switches > 0 {
-		w.after(w.between(0, 30*w.sc.Delay), w.operate)
-	}
-}
-
-// Run runs the scenario. The failure is nil unless an invariant was violated.
-func (w *World) Run() (Result, *Failure) {
-	w.schedule()
 	w.scheduleEnd()
 	for len(w.actions) > 0 && w.check.failure == nil && !w.check.done {
 		a := w.actions.Remove(0)
 		w.now = a.at
 		w.steps++
 		a.do()
-		w.last().watchCuts()
+		w.watchCuts()
 		if w.steps > maxSteps {
 			w.abortLongRun()
 		}
 	}
-	made := 0
-	for each := w; each != nil; each = each.next {
-		each.crossCheck()
-		made += each.check.made
-	}
+	w.crossCheck()
 	if w.check.failure != nil {
 		return Result{}, w.check.failure
 	}
 	r := Result{
-		Rounds:  w.last().check.rounds(),
-		Events:  made,
+		Rounds:  w.check.rounds(),
+		Events:  w.check.made,
 		Steps:   w.steps,
 		Elapsed: time.Duration(w.now - startTime),
 		Longest: w.check.longest,

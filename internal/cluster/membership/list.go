@@ -4,7 +4,7 @@
 // current hashgraph then ends at the next round at which the members vote on the state's hash. Those votes form a [Change], with which the
 // members of the new list begin a new hashgraph on the same state (package epoch).
 //
-// The package is pure: times are passed as arguments. Its callers are internal/replica, internal/node and internal/sim.
+// The package is pure: times are passed as arguments. Its callers are internal/replica and internal/node.
 // docs/internals/decisions/0009-members.md explains why this is safe.
 package membership
 
