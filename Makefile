@@ -13,7 +13,7 @@ check test test-system test-docker: export GOFLAGS := $(shell $(GO) env GOFLAGS)
 
 .DEFAULT_GOAL := build
 .PHONY: build dev test test-system check fmt help bench abuse test-race test-long fuzz vuln chaos chaos-killall restores upgrade-soak \
-	lives sim sim-watch sim-latency soak image release test-docker test-install
+	lives lives-bugs sim sim-watch sim-latency soak image release test-docker test-install
 
 ##@ Every day
 
@@ -96,6 +96,9 @@ chaos-killall: build ## four nodes under load, all killed at once, TIMES times
 
 lives: ## whole servers in virtual time for MINUTES; ARGS='-storm members' chooses, ARGS=-same repeats SEED
 	$(GO) test ./test/lives -run '^TestLives$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES) $(ARGS)
+
+lives-bugs: ## lives from SEED on must find each planted bug within 10 minutes; BUG=keeps chooses by name
+	$(GO) test ./test/lives -run '^TestBugsAreFound$$/$(BUG)' -count=1 -v -timeout 0 -bugs -seed $(SEED) $(ARGS)
 
 LIVES ?= 100
 restores: ## all nodes lost and restored from copies of different times, LIVES times

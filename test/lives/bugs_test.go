@@ -1,0 +1,195 @@
+package lives
+
+import (
+	"encoding/json"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+var runBugs = flag.Bool("bugs", false, "run TestBugsAreFound, which may take 10 minutes for each planted bug")
+
+// substitution replaces a text that occurs once in a file. The path starts at the root of the module.
+type substitution struct{ path, old, new string }
+
+// plantedBugs are mistakes that lives must find. Where a second defence would make a mistake harmless, the bug removes both.
+var plantedBugs = []struct {
+	name          string
+	substitutions []substitution
+}{
+	// Members make events although too many of them have lost some, so that the epoch has to end.
+	{"begins anyhow", []substitution{{
+		"internal/node/recovery/recovery.go", "c.waits.Load() || p.Memory == driver.Forgotten && !c.mayBegin.Load() || ", "",
+	}}},
+	// A member that the others have given up begins the next epoch with its own state instead of theirs.
+	{"keeps its state", []substitution{{
+		"internal/node/epoch.go", " || p.Digest() != n.notes.Links[n.epoch].State()", "",
+	}}},
+	// The domain of a graph depends only on its members. The list's number, a second defence, is left out too.
+	{"a domain that returns", []substitution{{
+		"internal/cluster/membership/list.go", "sha256.Sum256(next.Append(b))", "sha256.Sum256((&List{Members: next.Members}).Append(nil))",
+	}}},
+	// A member stops gossiping once it has applied the last round, and a removed member does not stay to hand out the state.
+	{"lets go at once", []substitution{{
+		"internal/node/loop.go", "(lost []int) {\n\tif !l.node.member() {", "(lost []int) {\n\tif !l.node.member() || l.node.ended() {",
+	}, {
+		"internal/node/members_switch.go", " >= n.quorum) {", " >= 0) {",
+	}}},
+	// A member applies nothing after the transaction that decides the next list.
+	{"switches at the index", []substitution{{
+		"internal/node/applier/applier.go", "\t\tif a.LevelUnsupported() {", "\t\tif a.LevelUnsupported() || a.machine.Poll().Decided != nil {",
+	}}},
+	// A member without data takes part in the graph of a later list with an empty state.
+	{"joins without the state", []substitution{{
+		"internal/node/epoch.go", "\treturn n.staleData || n.recovered.Empty &&", "\treturn n.staleData || n.recovered.Empty && !(n.member() && n.list.Number > 1) &&",
+	}, {
+		"internal/node/restore.go", "\tif n.lacksState() {\n", `	if r.Empty && n.member() && n.list.Number > 1 {
+			base := driver.Beginning(n.notes.Links[n.epoch-1].Round()+snapshotEvery, 0)
+			n.handover = &handover{a.Machine(), &base}
+			return n.takeOver(l, a)
+		}
+		if n.lacksState() {
+`,
+	}}},
+	// A member syncs neither its log before it votes for the end of a graph, nor the snapshot with which the next graph begins.
+	{"no sync at the switch", []substitution{{
+		"internal/node/members_switch.go", "n.cfg.Disk.Sync()", "n.cfg.Disk.Append(nil, true)",
+	}, {
+		"internal/store/log_base.go", "\treturn l.WriteBase(segment, base)\n", `	f, err := l.cfg.FS.Open(filepath.Join(l.cfg.Dir, baseName(segment)), os.O_RDWR|os.O_CREATE|os.O_TRUNC)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_, err = f.WriteAt(append(baseHeader(baseOfFirst, segment, base), base...), 0)
+		return err
+`,
+	}, {
+		"internal/store/log_base.go", "import (\n", "import (\n\t\"os\"\n",
+	}}},
+	// Only members without a connection are reported as dead, so one whose disk hangs keeps its work.
+	{"a connected node is never suspected", []substitution{{
+		"internal/node/suspicion.go", "unresponsive := l.node.unresponsive(member)", "unresponsive := l.node.unresponsive(member) && !l.node.peers[member].connected",
+	}}},
+	// A node moves to the next machine level when it promises it, not at the agreed index.
+	{"rises early", []substitution{{
+		"internal/replica/level.go", "func (m *Machine) rise(", "func (m *Machine) Raise(to uint64) { m.raise(to) }\n\nfunc (m *Machine) rise(",
+	}, {
+		"internal/node/levels_promise.go", "\tp.given, p.latest = at, w\n", "\tp.given, p.latest = at, w\n\tgo n.Do(func(m *replica.Machine) { m.Raise(next) })\n",
+	}, {
+		"internal/node/levels_promise.go", "import (\n", "import (\n\t\"github.com/foxmq/foxmq/internal/replica\"\n",
+	}}},
+	// A node that has promised the next machine level still lets the old program open its data directory.
+	{"goes back", []substitution{{
+		"internal/node/levels_promise.go", " || v.requireLocked(next) != nil", "",
+	}}},
+	// A peer with an event that is unknown here is sent the oldest events of that creator again and again.
+	{"oldest events first", []substitution{{
+		"internal/consensus/driver/mutation.go", "!consensus.MutationsBuilt || d.cfg.Mutation != OldestFirst", "consensus.MutationsBuilt",
+	}}},
+}
+
+// plant returns the changed files by their absolute paths.
+func plant(t *testing.T, substitutions []substitution) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	for _, s := range substitutions {
+		path, err := filepath.Abs(filepath.Join("../..", s.path))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if files[path] == "" {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			files[path] = string(text)
+		}
+		if count := strings.Count(files[path], s.old); count != 1 {
+			t.Fatalf("%s has %q %d times, not once; adapt the planted bug to the code", s.path, s.old, count)
+		}
+		files[path] = strings.Replace(files[path], s.old, s.new, 1)
+	}
+	return files
+}
+
+func TestBugsApply(t *testing.T) {
+	for _, bug := range plantedBugs {
+		t.Run(bug.name, func(t *testing.T) { plant(t, bug.substitutions) })
+	}
+}
+
+// foundWithin is how long in real time lives may take to find a bug.
+const foundWithin = 10 * time.Minute
+
+var (
+	lifeEnded   = regexp.MustCompile(`--- (?:PASS|FAIL): TestLives/`)
+	lifeFailure = regexp.MustCompile(`(?m)^ +\w+_test\.go:\d+: ([a-z, ]*: .*(?:\n {8}.*)?)`) // see life.errorf
+)
+
+// TestBugsAreFound builds this package with each planted bug, and runs lives until one fails. A crash does not count.
+func TestBugsAreFound(t *testing.T) {
+	if !*runBugs {
+		t.Skip("left to make lives-bugs")
+	}
+	for _, bug := range plantedBugs {
+		t.Run(bug.name, func(t *testing.T) {
+			program := buildWith(t, plant(t, bug.substitutions))
+			dir, err := os.MkdirTemp(scratchDir(), "foxmq-bug-") // takes the directories that failed lives keep
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer os.RemoveAll(dir)
+			limit := foundWithin.Minutes()
+			if *minutes > 0 {
+				limit = *minutes
+			}
+			lives := exec.CommandContext(t.Context(), program, "-test.run=^TestLives$", "-test.v", "-test.failfast", "-storm="+*onlyStorm,
+				"-seed="+strconv.FormatUint(*firstSeed, 10), "-minutes="+strconv.FormatFloat(limit, 'f', -1, 64))
+			lives.Env = append(os.Environ(), "TMPDIR="+dir)
+			began := time.Now()
+			out, err := lives.CombinedOutput()
+			took, count, failure := time.Since(began).Round(time.Second), len(lifeEnded.FindAll(out, -1)), lifeFailure.FindSubmatch(out)
+			switch {
+			case err == nil:
+				t.Fatalf("%d lives in %v have not found it", count, took)
+			case failure == nil:
+				t.Fatalf("the lives have ended without a verdict: %v\n%s", err, out)
+			}
+			used := lives.ProcessState.UserTime() + lives.ProcessState.SystemTime()
+			t.Logf("found after %d lives and %v (%v of processor time): %.500s", count, took, used.Round(time.Second), failure[1])
+		})
+	}
+}
+
+// buildWith builds this package's tests with some files replaced, and returns the path of the program.
+func buildWith(t *testing.T, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	write := func(name string, data []byte) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	replace := map[string]string{}
+	for path, text := range files {
+		replace[path] = write(strconv.Itoa(len(replace))+".go", []byte(text))
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	program := filepath.Join(dir, "lives.test")
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", write("overlay.json", overlay), "-o", program, ".")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return program
+}
