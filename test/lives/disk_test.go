@@ -193,8 +193,9 @@ func (f *file) Sync() error {
 	}
 	f.fs.disk.mu.Lock()
 	defer f.fs.disk.mu.Unlock()
-	f.kept.size = size
-	return nil
+	now, err := f.Size() // the file may have been truncated meanwhile, and a later sync may have ended first
+	f.kept.size = max(f.kept.size, min(size, now))
+	return err
 }
 
 // cloneTree makes the directory "to" like "from", and calls clone for each file.

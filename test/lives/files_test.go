@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/store"
 )
 
@@ -38,45 +39,40 @@ func (l *life) checkDomains() {
 	})
 }
 
-// checkHandedOver is called when a removed member has stopped. If it had the state with which the next list begins, a supermajority of
-// that list must have entered the new epoch by now.
-func (s *storm) checkHandedOver(removed *host, next []*host) {
-	s.atRest(func() {
-		own := removed.notes()
+// afterLogged calls check at rest when a line with the text is next logged.
+func (l *life) afterLogged(text string, check func()) {
+	logged := l.logged(text)
+	go func() {
+		select {
+		case <-logged:
+			l.atRest(check)
+		case <-l.ctx.Done():
+		}
+	}()
+}
+
+// watchHandOver checks that a removed member, if it has the state with which the next list begins, stops only after a supermajority of
+// that list has entered the new epoch. The storm's faults must have been drawn.
+func (s *storm) watchHandOver(leaving *host, next []*host) {
+	s.afterLogged(leaving.name+" has ended", func() {
+		own := leaving.notes()
 		entered := slices.DeleteFunc(slices.Clone(next), func(h *host) bool {
 			return len(h.notes().Links) < len(own.Links) && !slices.Contains(s.forgetful, h)
 		})
-		if !own.Behind && len(entered) < own.List(s.founding.Keys()).Size().Quorum() {
-			s.errorf("%s has stopped although only %v of %v have the new list", removed, entered, next)
+		if leaving.removed.Load() && !own.Behind && len(entered) < event.Members(len(next)).Quorum() {
+			s.errorf("%s has stopped although only %v of %v have the new list", leaving, entered, next)
 		}
 	})
-}
-
-// watchHandOver calls checkHandedOver when a member that is being removed stops.
-func (s *storm) watchHandOver(leaving *host, next []*host) {
-	select {
-	case <-leaving.removed:
-		s.checkHandedOver(leaving, next)
-	case <-s.ctx.Done():
-	}
 }
 
 // watchRise checks that the old program can no longer open any member's data when the first node rises above its level. The storm's
 // faults must have been drawn.
 func (s *storm) watchRise(old uint64) {
-	raised, hosts := s.logged(levelRaised), s.present()
-	go func() {
-		select {
-		case <-raised:
-		case <-s.ctx.Done():
-			return
-		}
-		s.atRest(func() {
-			for _, h := range hosts {
-				if store.CheckVersion(h.dataDir(), old) == nil && !slices.Contains(s.forgetful, h) {
-					s.errorf("the machine level has risen, but a program of level %d can still open the data of %s", old, h)
-				}
+	s.afterLogged(levelRaised, func() {
+		for _, h := range s.present() {
+			if store.CheckVersion(h.dataDir(), old) == nil && !slices.Contains(s.forgetful, h) {
+				s.errorf("the machine level has risen, but a program of level %d can still open the data of %s", old, h)
 			}
-		})
-	}()
+		}
+	})
 }

@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
+	"testing"
 	"time"
 )
 
@@ -14,6 +17,12 @@ func (l *life) logf(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	fmt.Fprintf(l.log, "%10.4f %s\n", time.Since(l.began).Seconds(), line)
+	for text, logged := range l.awaited {
+		if strings.Contains(line, text) {
+			close(logged)
+			delete(l.awaited, text)
+		}
+	}
 }
 
 // nodeLog receives the log of one process, a line at a time.
@@ -32,7 +41,34 @@ func withoutTime(groups []string, a slog.Attr) slog.Attr {
 // divergence lists what a node logs if its state differs from that of another one. Counters would not do: a restart resets them.
 var divergence = []string{"members disagree about the state", "the state differs from that of the other members", "this node's state is wrong"}
 
-const equivocation = "equivocation: member signed two events"
+// More lines of the nodes on which checks depend.
+const (
+	equivocation   = "equivocation: member signed two events"
+	levelRaised    = "machine level raised"
+	membersChanged = "members changed"
+)
+
+// TestWatchedLinesExist keeps a reworded log line from disabling a check.
+func TestWatchedLinesExist(t *testing.T) {
+	var source strings.Builder
+	for _, pattern := range []string{"../../*.go", "../../internal/node/*.go"} {
+		paths, _ := filepath.Glob(pattern) // the patterns are valid
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !strings.HasSuffix(path, "_test.go") {
+				source.Write(text)
+			}
+		}
+	}
+	for _, line := range append([]string{equivocation, levelRaised, membersChanged}, divergence...) {
+		if !strings.Contains(source.String(), `"`+line) {
+			t.Errorf("no node logs %q", line)
+		}
+	}
+}
 
 func (n *nodeLog) Write(p []byte) (int, error) {
 	if n.alive.Err() != nil {
@@ -48,18 +84,10 @@ func (n *nodeLog) Write(p []byte) (int, error) {
 	if strings.Contains(line, equivocation) && !l.mayFork.Load() {
 		l.errorf("%s has logged: %s", n.host, line)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for text, logged := range l.awaited {
-		if strings.Contains(line, text) {
-			close(logged)
-			delete(l.awaited, text)
-		}
-	}
 	return len(p), nil
 }
 
-// logged returns a channel that is closed when a node next logs a line with this text.
+// logged returns a channel that is closed when a line with this text is next logged.
 func (l *life) logged(text string) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,10 +11,70 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// changeMembers adds, removes and replaces members in one change, while faults strike old members and newcomers.
+// changeMembers adds, removes and replaces members, usually in one change.
 func (s *storm) changeMembers() {
-	old := s.present()
-	next, hosts := s.drawList()
+	switch lot := s.rng.IntN(10); {
+	case lot == 0:
+		s.returnToEarlierList()
+	case lot <= 2:
+		s.change(s.drawList(), trouble{(*storm).blackoutAtSwitch, 0}) // a newcomer that has yet to start would delay the blackout
+	default:
+		s.change(s.drawList(), trouble{(*storm).faultsAtSwitch, 2 * time.Second})
+	}
+	s.checkDomains()
+}
+
+// returnToEarlierList adds a member and removes it again. It begins with a later list than the founding one, whose domain has another form.
+func (s *storm) returnToEarlierList() {
+	add := func() { s.change(s.nextList(nil, []membership.Member{s.newMember()}), trouble{}) }
+	remove := func(h *host) {
+		s.change(s.nextList([]int{s.list.Members[s.list.Find(&h.key.PublicKey)].Number}, nil), trouble{})
+	}
+	switch members := s.present(); {
+	case len(members) > 2:
+		remove(pick(s.rng, members...))
+	case s.list.Number == 1:
+		add()
+	}
+	add()
+	remove(s.hosts[len(s.hosts)-1])
+}
+
+// faultsAtSwitch lets random faults strike old members and newcomers.
+func (s *storm) faultsAtSwitch(everybody []*host) {
+	s.moments = []string{"next list of members proposed", "next list of members decided", membersChanged, membersChanged}
+	s.addFaults(pick(s.rng, 0, 1, 1, 2, 3), everybody)
+	if s.options.Durability == "sync" && s.rng.IntN(4) == 0 {
+		f := &fault{s, s.newRand(), everybody, between(s.rng, 0, time.Second)}
+		s.running.Go(func() {
+			f.awaitMoment(pick(f.rng, s.moments[1:]...))
+			f.strike(blackoutFault)
+		})
+	}
+}
+
+// blackoutAtSwitch takes the power from all machines when the first node has switched. Whatever the durability, clients must notice only
+// a pause: the old graph was synced, and the new one has not ordered anything yet.
+func (s *storm) blackoutAtSwitch(everybody []*host) {
+	f, changed := &fault{s, s.newRand(), everybody, between(s.rng, 0, time.Second)}, s.logged(membersChanged)
+	s.running.Go(func() {
+		select {
+		case <-changed:
+			f.strike(blackoutFault)
+		case <-time.After(readyWithin): // awaitList notices
+		}
+	})
+}
+
+// trouble is what goes wrong during a change of members.
+type trouble struct {
+	disturb func(s *storm, everybody []*host) // starts faults; nil: none
+	latest  time.Duration                     // how late a newcomer may start
+}
+
+// change has the operators change the members, and waits until that is done and the faults are over.
+func (s *storm) change(next *membership.List, w trouble) {
+	old, hosts := s.present(), s.hostsOf(next)
 	everybody := slices.Clone(old)
 	book := identity.BookOf(s.founding, next)
 	book.Later.Proposed = true
@@ -25,7 +85,7 @@ func (s *storm) changeMembers() {
 		if !slices.Contains(old, h) {
 			h.install(book)
 			everybody = append(everybody, h)
-			unlock, late := h.lock(), between(s.rng, 0, 2*time.Second)
+			unlock, late := h.lock(), between(s.rng, 0, w.latest)
 			s.running.Go(func() {
 				defer unlock()
 				s.sleep(late)
@@ -38,14 +98,13 @@ func (s *storm) changeMembers() {
 	}
 
 	s.mayForget = min(s.mayForget, tolerated(len(hosts)))
-	s.moments = []string{"next list of members proposed", "next list of members decided", "members changed", "members changed"}
-	s.addFaults(pick(s.rng, 0, 1, 1, 2, 3), everybody)
-	if s.options.Durability == "sync" && s.rng.IntN(4) == 0 {
-		f := &fault{s, s.newRand(), everybody, between(s.rng, 0, time.Second)}
-		s.running.Go(func() {
-			f.awaitMoment(pick(f.rng, s.moments[1:]...))
-			f.strike(blackoutFault)
-		})
+	if w.disturb != nil {
+		w.disturb(s, everybody)
+	}
+	for _, h := range old {
+		if h.leaving.Load() {
+			s.watchHandOver(h, hosts)
+		}
 	}
 
 	over, inForce := make(chan struct{}), make(chan struct{})
@@ -70,8 +129,8 @@ func (s *storm) changeMembers() {
 	}
 }
 
-// drawList returns a random next list of members, and their hosts.
-func (s *storm) drawList() (next *membership.List, hosts []*host) {
+// drawList returns a random next list of members.
+func (s *storm) drawList() *membership.List {
 	size := drawSize(s.rng)
 	stay := min(size, len(s.list.Members)) - pick(s.rng, 0, 0, 0, 1, 1, 2, 3)
 	if stay = max(stay, 1); stay == size && size == len(s.list.Members) {
@@ -83,19 +142,32 @@ func (s *storm) drawList() (next *membership.List, hosts []*host) {
 	}
 	var join []membership.Member
 	for range size - stay {
-		h := s.newHost(level.Highest)
-		m := membership.Member{Number: -1, Key: &h.key.PublicKey, Addr: h.addr(gossipPort)}
+		m := s.newMember()
 		if len(leave) > 0 && s.rng.IntN(2) == 0 { // it replaces a member, and takes its number
 			m.Number, leave = leave[0], leave[1:]
 		}
 		join = append(join, m)
 	}
+	return s.nextList(leave, join)
+}
+
+// newMember returns a member on a new host. It has no number yet.
+func (s *storm) newMember() membership.Member {
+	h := s.newHost(level.Highest)
+	return membership.Member{Number: -1, Key: &h.key.PublicKey, Addr: h.addr(gossipPort)}
+}
+
+func (s *storm) nextList(leave []int, join []membership.Member) *membership.List {
 	next, err := s.list.Next(leave, join)
 	s.check(err)
-	for _, m := range next.Members {
+	return next
+}
+
+func (s *storm) hostsOf(list *membership.List) (hosts []*host) {
+	for _, m := range list.Members {
 		hosts = append(hosts, s.hosts[slices.IndexFunc(s.hosts, func(h *host) bool { return h.key.PublicKey.Equal(m.Key) })])
 	}
-	return next, hosts
+	return hosts
 }
 
 // keepApproving is the operator of one member. It repeats its approval until the node has taken it, or the list is in force.

@@ -153,7 +153,11 @@ func (s *storm) blackout() {
 func (s *storm) awaitWrite() {
 	p := s.clients.crowd.Publishers[0]
 	before, _ := p.Count()
-	for sent := before; sent == before; sent, _ = p.Count() {
+	for sent, began := before, time.Now(); sent == before; sent, _ = p.Count() {
+		if time.Since(began) > 2*readyWithin {
+			s.describe()
+			s.fatalf("a publisher cannot send")
+		}
 		s.sleep(10 * time.Millisecond)
 	}
 	s.sleep(between(s.rng, 0, 12*s.network.delay))
