@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -272,9 +273,28 @@ func (c *clients) worked(messages []verdict.Message) bool {
 	return c.bridged == nil || c.workers.Received(messages) && c.bridged.hasAll(messages)
 }
 
+// served returns an error unless a message has been acknowledged, and no publisher's latest answer is a refusal. Without this check, a
+// cluster that refuses everything would pass.
+func (c *clients) served() error {
+	err := errors.New("none has been")
+	for _, p := range c.crowd.Publishers {
+		for _, sent := range slices.Backward(p.History().Sent) {
+			if sent.Fate == verdict.Refused {
+				return fmt.Errorf("the latest message of %s was refused", p.History().Name)
+			}
+			if sent.Promised() {
+				err = nil
+				break
+			}
+		}
+	}
+	return err
+}
+
 // finishClients lets the clients finish their work, and judges what they have seen.
 func (l *life) finishClients() {
 	c := l.clients
+	l.await("a message is acknowledged", kit.Patience, c.served)
 	c.drain()
 	c.finish()
 }
@@ -329,7 +349,10 @@ func (c *clients) finish(earlier ...verdict.Publisher) {
 	if !kit.Comes(kit.Patience, func() bool { return c.sleeper.Received(promised) && (c.bridged == nil || c.bridged.hasAll(promised)) }) {
 		l.describe()
 	}
-	for got := -1; got < len(sleeper.History().Got); l.sleep(2 * time.Second) { // the rest, which was not promised
+	for got, began := -1, time.Now(); got < len(sleeper.History().Got); l.sleep(2 * time.Second) { // the rest, which was not promised
+		if time.Since(began) > kit.Patience {
+			l.fatalf("the sleeper's messages do not end")
+		}
 		got = len(sleeper.History().Got)
 	}
 	var nodes []int

@@ -24,6 +24,12 @@ func (h *host) notes() epoch.Notes {
 	return notes
 }
 
+// epoch returns the number of the epoch that the node has reached.
+func (h *host) epoch() (number int) {
+	h.life.atRest(func() { number = len(h.notes().Links) })
+	return number
+}
+
 // checkDomains checks that no two epochs have one domain. Otherwise the events of the first would be valid in the second.
 func (l *life) checkDomains() {
 	l.atRest(func() {

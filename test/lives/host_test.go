@@ -42,6 +42,8 @@ type host struct {
 	dir  string // the configuration directory, with the data directory in it
 	disk *disk
 
+	number int // of its member; set before the node starts
+
 	skew    atomic.Int64  // how far the system's clock is ahead, in ns
 	level   atomic.Uint64 // the highest machine level of the installed program
 	leaving atomic.Bool   // the operator has proposed to remove the member

@@ -46,7 +46,7 @@ type life struct {
 	resting  chan struct{} // a lock, held while atRest runs
 
 	upgraded atomic.Bool // the new program has been installed on some host
-	mayFork  atomic.Bool // a member has lost events that it signed, and no recovery keeps it from signing others instead
+	forgot   sync.Map    // has the numbers of the members that have lost events which they signed; see mayFork
 	members  atomic.Pointer[[]*host]
 
 	// Only the directing goroutine changes these fields, and only while no fault runs.
@@ -116,6 +116,7 @@ func (l *life) found(first *stormKind) {
 	l.founding = &addressbook.Book{}
 	for range size {
 		h := l.newHost(supports)
+		h.number = len(l.founding.Members)
 		l.founding.Members = append(l.founding.Members, addressbook.Member{Key: &h.key.PublicKey, Addr: h.addr(gossipPort)})
 	}
 	l.logf("seed %d: %d members at level %d, %v apart, durability %s, node timeout %v, quorum timeout %v", l.seed, size, supports,
@@ -138,6 +139,12 @@ func drawSize(rng *rand.Rand) int {
 
 // present returns the hosts of the present members.
 func (l *life) present() []*host { return *l.members.Load() }
+
+// mayFork reports whether a member has lost events that it signed, and no recovery has kept it from signing others instead.
+func (l *life) mayFork(member int) bool {
+	_, forgot := l.forgot.Load(member)
+	return forgot
+}
 
 // tolerated returns how many of so many members may be faulty.
 func tolerated(members int) int { return (members - 1) / 3 }
@@ -192,12 +199,12 @@ func (l *life) awaitOneStream() {
 				return err
 			}
 			at := s.Node.Stream
-			if other, ok := hashes[at.Index]; ok && other != at.Hash {
-				l.fatalf("the streams of two nodes differ at index %d", at.Index)
+			if other, ok := hashes[at.Index]; ok && other != at.Hash || at.Hash == "" {
+				l.fatalf("the stream of %s has the hash %q at index %d, that of another node %q", h, at.Hash, at.Index, other)
 			}
 			hashes[at.Index] = at.Hash
 			for _, p := range s.Peers {
-				if p.Malformed+p.Breaches > 0 && !l.mayFork.Load() {
+				if p.Malformed+p.Breaches > 0 && !l.mayFork(p.Member) {
 					l.fatalf("%s reports a misbehaving peer: %+v", h, p)
 				}
 			}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -81,8 +82,11 @@ func (n *nodeLog) Write(p []byte) (int, error) {
 			l.errorf("%s has logged: %s", n.host, line)
 		}
 	}
-	if strings.Contains(line, equivocation) && !l.mayFork.Load() {
-		l.errorf("%s has logged: %s", n.host, line)
+	if strings.Contains(line, equivocation) {
+		_, field, _ := strings.Cut(line, " member=")
+		if member, err := strconv.Atoi(field); err != nil || !l.mayFork(member) {
+			l.errorf("%s has logged: %s", n.host, line)
+		}
 	}
 	return len(p), nil
 }

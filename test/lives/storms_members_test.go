@@ -81,8 +81,9 @@ func (s *storm) change(next *membership.List, w trouble) {
 	text, err := book.Text()
 	s.check(err)
 	s.logf("members %v become %v", old, hosts)
-	for _, h := range hosts {
+	for slot, h := range hosts {
 		if !slices.Contains(old, h) {
+			h.number = next.Members[slot].Number
 			h.install(book)
 			everybody = append(everybody, h)
 			unlock, late := h.lock(), between(s.rng, 0, w.latest)

@@ -3,6 +3,7 @@ package lives
 import (
 	"bytes"
 	"errors"
+	"runtime"
 	"slices"
 	"time"
 
@@ -77,6 +78,7 @@ func (s *storm) restoreCopies() {
 	for _, h := range lost {
 		h.wipe()
 	}
+	before := copied[0].epoch()
 	s.restartAll(slices.Concat(lost, copied), pick(s.rng, 0, 0, 1, 2))
 	for _, absent := range away {
 		s.goOnWithout(copied)
@@ -84,6 +86,9 @@ func (s *storm) restoreCopies() {
 		absent.start()
 	}
 	s.judgeRestored(known)
+	if runtime.GOOS == "linux" && copied[0].epoch() == before { // on other systems, a node cannot tell that its directory is a copy
+		s.fatalf("the members go on in epoch %d, although they may have lost events that they signed in it", before)
+	}
 }
 
 // goOnWithout is the operators' word that these members shall not wait for the others.

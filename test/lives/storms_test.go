@@ -22,7 +22,7 @@ type stormKind struct {
 
 var stormKinds = []*stormKind{
 	{"faults", 36, 1, func(s *storm) { s.addFaults(1+s.rng.IntN(4), s.present()) }},
-	{"members", 20, 1, (*storm).changeMembers},
+	{"members", 18, 1, (*storm).changeMembers},
 	{"upgrade", 10, 1, (*storm).upgrade},
 	{"outage", 8, 4, (*storm).outage},
 	{"copies", 10, 1, (*storm).restoreCopies},
@@ -155,7 +155,7 @@ func (s *storm) allowForgetting(h *host) bool {
 		}
 		s.forgetful = append(s.forgetful, h)
 	}
-	s.mayFork.Store(true) // if only a node that is down has its last event
+	s.forgot.Store(h.number, true) // it forks if only a node that is down has its last event
 	return true
 }
 
@@ -267,7 +267,8 @@ func (s *storm) outage() {
 	h.Publishers = h.Publishers[:len(c.crowd.Publishers)] // without the wills, since those of open connections are not due
 	promised := h.Promised()
 	s.sleep(servedWithin - time.Millisecond)
-	if !c.worked(promised) || !c.crowd.Received(promised) {
+	stranded := kind.name == cutFault.name && s.options.QuorumTimeout == 0 // the victim then keeps its clients
+	if !c.worked(promised) || !stranded && !c.crowd.Received(promised) {
 		s.describe()
 		s.fatalf("messages wait for %s: clients have all: %v, workers: %v", victim, c.crowd.Received(promised), c.workers.Received(promised))
 	}
@@ -280,8 +281,9 @@ const servedWithin = 20 * time.Second
 func (s *storm) upgrade() {
 	old := s.level
 	s.upgraded.Store(true)
-	s.moments = []string{"the cluster will rise to it", "machine level raised", "starting node"}
+	s.moments = []string{"the cluster will rise to it", levelRaised, "starting node"}
 	s.addFaults(s.rng.IntN(3), s.present())
+	s.watchRise(old)
 	install := func(h *host, supports uint64) {
 		defer h.lock()()
 		s.logf("%s gets a program of level %d", h, supports)
