@@ -109,7 +109,8 @@ func TestAHangUpStopsTheCommand(t *testing.T) {
 	if signal.Ignored(syscall.SIGHUP) {
 		t.Skip("the test runs under nohup")
 	}
-	if code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", "kill -HUP $PPID; sleep 3600"); code != 128+15 {
+	code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", "kill -HUP $PPID; sleep 3600")
+	if code != 128+15 {
 		t.Errorf("exit %d, %q", code, printed)
 	}
 }

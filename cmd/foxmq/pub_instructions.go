@@ -16,7 +16,8 @@ func (p *publication) bindInstructions(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&in.If, "if", nil,
 		"publish only if the `condition` holds, or exit with code 5: absent [TOPIC], VERSION [TOPIC] or claim TOKEN NAME")
 	flags.StringVar(&in.Once, "once", "", "`ID` of the message; for two minutes, another message with this ID has no effect")
-	flags.TimeVar(&in.At, "at", time.Time{}, []string{time.RFC3339}, "have the cluster publish the message at this `time`, such as 2030-01-02T15:04:05Z")
+	flags.TimeVar(&in.At, "at", time.Time{}, []string{time.RFC3339},
+		"have the cluster publish the message at this `time`, such as 2030-01-02T15:04:05Z")
 	flags.StringVar(&in.Timer, "timer", "", "`name` of the delayed message, which replaces a waiting one of that name")
 	flags.StringVar(&in.Cancel, "cancel", "", "remove the waiting message of this `name`, and publish nothing")
 }
