@@ -102,11 +102,11 @@ type Options struct {
 
 	// PEM files with the TLS certificate and its key. They are read again when they change. Default: the node creates a certificate. To trust
 	// it, give clients the file key_N.crt. Phones trust only certificate authorities, so give them authority_N.crt.
-	TLSCertFile string `flag:"tls-cert-file" is:"file" like:"cert.pem" help:"PEM file with the certificate (default: self-signed, in key_N.crt)"`
+	TLSCertFile string `flag:"tls-cert-file" is:"file" like:"cert.pem" help:"PEM file with the certificate (default: generated; clients trust key_N.crt)"`
 	TLSKeyFile  string `flag:"tls-key-file" is:"file" like:"cert-key.pem" help:"PEM file with the certificate's key (default: the node's key)"`
 
 	// The host name in the certificate that the node creates. The certificate also names localhost and the listening addresses.
-	ServerName string `flag:"server-name" is:"name" default:"foxmq.local" help:"host name in the self-signed certificate"`
+	ServerName string `flag:"server-name" is:"name" default:"foxmq.local" help:"host name in the generated certificate"`
 
 	// A PEM file with the authorities whose client certificates are accepted. Default: clients are not asked for a certificate.
 	// WebSocket clients are never asked: browsers have no such certificate, and some would close the connection.
@@ -219,8 +219,8 @@ type Options struct {
 	// How many topic aliases one client may have in each direction. An alias is a number that replaces the topic in a PUBLISH.
 	MaxTopicAliases int `flag:"max-topic-aliases" live:"new" default:"32" from:"1" to:"65535" help:"maximum topic aliases of one client in each direction"`
 
-	// How many messages and bytes may be queued for delivery to one client. When the queue is full, a further message at QoS 0 is dropped,
-	// and one at QoS 1 or 2 closes the connection.
+	// How many messages and bytes may be queued for one connected client. When the queue is full, a further message at QoS 0 is dropped,
+	// and one at QoS 1 or 2 closes the connection. The limit for what a persistent session stores is separate, and fixed.
 	MaxQueuedMessages int `flag:"max-queued-messages" live:"new" default:"65536" from:"1" to:"1073741824" help:"maximum messages queued for delivery to one client"`
 	MaxQueuedBytes    int `flag:"max-queued-bytes" live:"new" is:"bytes" default:"64MiB" from:"1KiB" to:"1024GiB" help:"maximum bytes queued for one client; when the queue is full, QoS 0 is dropped and QoS 1 or 2 closes the connection"`
 

@@ -65,7 +65,7 @@ func writeAlone(w io.Writer, answers []answer) {
 	}
 }
 
-// writeLevels prints a line for each node that supports a higher machine level than the current one, with what the rise is waiting for.
+// writeLevels prints a line for each node that supports a higher machine level than the cluster has, and says why the cluster waits.
 func writeLevels(w io.Writer, answers []answer) {
 	for _, a := range answers {
 		if s := &a.status.Node.Level; a.err == nil && s.Speaks > s.Level {

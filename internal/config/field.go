@@ -100,7 +100,7 @@ func (f *field) Type() string {
 	return "text"
 }
 
-// hasOff reports whether the field is a number with a default other than 0, so that 0 must be stored as Off.
+// hasOff reports whether the field is a number with a default other than 0. Since 0 selects the default, a typed 0 is stored as Off.
 func (f *field) hasOff() bool {
 	def := f.tag.Get("default")
 	return f.value.CanInt() && def != "" && def != "0"

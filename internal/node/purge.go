@@ -16,8 +16,8 @@ const (
 	// purgeWithin is the time within which docs/history.md promises that an erased message is gone from the disk. A purge that takes
 	// longer is logged.
 	purgeWithin = time.Minute
-	// purgeMargin is how many further rounds after an erasure are purged too, because a persistent session that reads the history may just
-	// have submitted a copy of the erased message.
+	// purgeMargin is how many further rounds after an erasure are purged too, since a copy of the erased message may still be on its
+	// way: a node submits what it reads from the history for a persistent session.
 	purgeMargin = 8
 	// purgeGrace is how long a purge waits so that slow peers can still get the events, and need not fetch a checkpoint instead.
 	purgeGrace = 5 * time.Second
@@ -93,7 +93,7 @@ func (p *purger) committed(base *driver.Snapshot) {
 	p.clean = time.Now()
 	for _, e := range base.Last { // each member's last event must stay, or after losing its disk it would reuse that event's number
 		if old(e) && e.Transactions() > 0 {
-			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may have erased payloads", p.node.memberField(e.Creator))
+			p.node.cfg.Logger.Warn("last event of an absent member is kept, and may still contain erased payloads", p.node.memberField(e.Creator))
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (p *purger) finish() {
 	n := p.node
 	n.cfg.Logger.Info("erased payloads are purged from log and state", zap.Uint64("index", p.erasure), zap.Duration("took", time.Since(p.began)))
 	if aside := n.cfg.Disk.Aside(); len(aside) > 0 {
-		n.cfg.Logger.Warn("data that were set aside may have erased payloads; remove them", zap.Strings("directories", aside))
+		n.cfg.Logger.Warn("data that were set aside may still contain erased payloads; remove these directories", zap.Strings("directories", aside))
 	}
 	*p = purger{node: n, done: p.erasure}
 }

@@ -31,7 +31,7 @@ func (n names) fill(filter string) string {
 	return strings.Join(parts, n.user)
 }
 
-// foreignPlaceholder begins a placeholder of other brokers, such as ${username}. Only package sources fills those in.
+// foreignPlaceholder begins a placeholder of other brokers, such as ${username}. Only the package users/sources replaces those.
 const foreignPlaceholder = "${"
 
 // widenUnknown replaces each level that has a foreign placeholder by +. It is used for deny rules, which would otherwise match nothing.

@@ -217,7 +217,7 @@ type identity struct {
 	Label string `json:"label"` // the LABEL in the offsets' names: the topic ID when reading began
 }
 
-// identify returns a topic's identity, given the ID that the brokers report. The label is kept if they only start or stop reporting IDs.
+// identify returns a topic's identity, given the ID that the brokers report. A topic keeps its label when brokers start or stop reporting IDs.
 func (c *consumer) identify(name, id string) identity {
 	known := c.topics[name].identity
 	if known.ID == id || known.ID != "" && id == noID {

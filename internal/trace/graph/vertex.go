@@ -13,7 +13,7 @@ type Vertex struct {
 	Event
 	Sent    time.Time  // only for this node's events: when the event had been logged and was about to be sent
 	Applied time.Time  // when its first transaction was applied
-	Around  []Sighting // when the latest events left or reached this node, as of when this event was ordered
+	Around  []Sighting // the times at which this node sent or received recent events; recorded when this event was ordered
 
 	id      event.ID
 	parents []event.Parent

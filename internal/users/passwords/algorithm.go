@@ -12,8 +12,8 @@ import (
 
 // Algorithm describes how a password hash was made, for hashes that a table stores as a bare digest and a salt in two columns.
 type Algorithm struct {
-	// Name is plain, a digest (md5, sha1, sha224, sha256, sha384 or sha512), or a digest after pbkdf2- or hmac-. With "" or bcrypt, only
-	// the hashes that Parse knows are accepted.
+	// Name is "plain", a hash function (md5, sha1, sha224, sha256, sha384 or sha512), or such a function with the prefix "pbkdf2-" or
+	// "hmac-". With "" or "bcrypt", only the hashes that Parse knows are accepted.
 	Name       string
 	SaltFirst  bool   // the salt comes before the password, not after it; ignored for PBKDF2
 	Unsalted   bool   // the salt is not used
