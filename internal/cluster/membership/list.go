@@ -180,12 +180,12 @@ type Change struct {
 	List  *List             // the new list
 	Round uint64            // the last round of the old graph
 	State [sha256.Size]byte // digest of the state with which the new graph begins
-	Next  event.Domain      // domain of the new graph (see End); for Round, the old members vote on it instead of the state's hash
+	Next  event.Domain      // identifies the new graph (see End); it is the digest that Votes sign
 	Votes []event.Vote      // by ascending slot in the old list
 }
 
-// End returns the change, without votes, that ends the graph with that domain (the hash that binds signatures to one graph). The next
-// domain is a hash of the old domain and the state, which includes the hash of the whole stream, so no domain occurs twice.
+// End returns the Change, still without votes, that ends a graph after the given round. A domain is a hash that identifies one graph and is
+// part of every signature in it. The new graph's domain is a hash of the old domain, the round and the state, so no domain occurs twice.
 func End(domain event.Domain, next *List, round uint64, state [sha256.Size]byte) *Change {
 	b := append([]byte("foxmq change of members\n"), domain[:]...)
 	b = append(binary.BigEndian.AppendUint64(b, round), state[:]...)
