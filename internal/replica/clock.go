@@ -19,7 +19,9 @@ const (
 // advance sets the state machine's time from a transaction's consensus time.
 func (m *Machine) advance(now int64) {
 	passed := now - m.Time()
-	m.run(passed)
+	if passed > 0 && m.needsClock() {
+		m.run(passed)
+	}
 	if passed > shortestGap && m.level >= level.Queues {
 		m.gaps += passed
 	}

@@ -29,32 +29,26 @@ type runningClock struct {
 	submitter int   // the member that submitted the last transaction, and so is probably up; not replicated
 }
 
-// beat returns the time within which the next transaction is expected. Ok is false if nothing waits for the running clock.
-func (m *Machine) beat() (beat int64, ok bool) {
-	due := min(m.once.due(m.running.now), m.timers.due(), m.claims.due())
-	if due == noDeadline {
-		return 0, false
-	}
-	left := max(0, due-m.running.now)
-	return min(left, max(shortestBeat, left/beatsToDeadline), longestBeat), true
+// needsClock reports whether anything waits for the running clock. It is cheap, because every transaction asks.
+func (m *Machine) needsClock() bool {
+	return m.once.byKey != nil || len(m.timers.next) > 0 || m.claims.due() != noDeadline
+}
+
+// Beat returns the time, in ns after Time, within which the running clock expects the next transaction, and the member that should submit
+// it. Ok is false if nothing waits for that clock.
+func (m *Machine) Beat() (beat int64, node int, ok bool) {
+	left := max(0, min(m.once.due(m.running.now), m.timers.due(), m.claims.due())-m.running.now)
+	return min(left, max(shortestBeat, left/beatsToDeadline), longestBeat), m.running.submitter, m.needsClock()
 }
 
 // run advances the running clock by the consensus time that has passed since the last transaction.
 func (m *Machine) run(passed int64) {
-	if beat, ok := m.beat(); ok && passed > 0 {
-		m.running.now += min(passed, beat+beatSlack)
-		m.changes.touch(&m.running)
-		if passed > beat+beatSlack {
-			m.holdTimers()
-		}
+	beat, _, _ := m.Beat()
+	m.running.now += min(passed, beat+beatSlack)
+	m.changes.touch(&m.running)
+	if passed > beat+beatSlack {
+		m.holdTimers()
 	}
-}
-
-// Beat returns the time, in ns after Time, at which the running clock needs the next transaction, and the member that should submit it. Ok
-// is false if it needs none.
-func (m *Machine) Beat() (beat int64, node int, ok bool) {
-	beat, ok = m.beat()
-	return beat, m.running.submitter, ok
 }
 
 // consensusTimeOf returns the consensus time at which the running clock will show the given time, unless the cluster stalls.

@@ -91,7 +91,9 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	*res = Result{} // cleared and then filled field by field, which is faster than copying a struct literal
 	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
 	m.retained.expire(m.time)
-	m.forgetOnce()
+	if m.once.byKey != nil {
+		m.forgetOnce()
+	}
 	if len(m.claims.lapsed) > 0 {
 		m.expireClaims()
 	}

@@ -23,7 +23,7 @@ const (
 
 // onceIDs holds the IDs of the messages that took effect within OnceWindow.
 type onceIDs struct {
-	byKey map[onceKey]*onceEntry
+	byKey map[onceKey]*onceEntry     // nil if it is empty
 	queue container.FIFO[*onceEntry] // oldest first
 }
 
