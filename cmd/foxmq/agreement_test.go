@@ -58,6 +58,8 @@ func TestAgreementCommands(t *testing.T) {
 	expect(exitOK, "a three\nb late\n", "get", "#", "-v")
 	expect(exitUsage, "no shared subscription, queue or claim", "get", "$foxmq/claim/a")
 
+	expect(exitUsage, "cannot resume a session", "get", "a", "-c", "-i", "kept")
+	expect(exitUsage, "cannot resume a session", "claim", "lock", "-c", "-i", "kept", "--", "true")
 	expect(exitUsage, "NAME -- COMMAND", "claim", "lock", "true")
 	expect(exitFailed, "not found", "claim", "lock", "--", "no-such-program")
 	expect(128+9, "killed", "claim", "lock", "--", "sh", "-c", "kill -9 $$")

@@ -40,7 +40,7 @@ func newClaim() *cobra.Command {
 		if err := checkTopic(args[0]); err != nil {
 			return err
 		}
-		link, err := link(cmd, &connection, false)
+		link, err := cleanLink(cmd, &connection)
 		if err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ func newGet() *cobra.Command {
 	cmd.Flags().BoolVar(&printer.Order, "order", false, "print each message's version and time")
 	cmd.Flags().BoolVar(&printer.Sender, "sender", false, senderHelp)
 	return withConnection(cmd, &connection, func(ctx context.Context, cmd *cobra.Command, args []string) error {
-		link, err := link(cmd, &connection, false)
+		link, err := cleanLink(cmd, &connection)
 		if err != nil {
 			return err
 		}

@@ -51,6 +51,14 @@ func link(cmd *cobra.Command, c *cli.Connection, resume bool) (client.Link, erro
 	return l, err
 }
 
+// cleanLink refuses to resume a session. It is for commands that wait for a notice, which the session's queued messages would hold up.
+func cleanLink(cmd *cobra.Command, c *cli.Connection) (client.Link, error) {
+	if !c.Fresh() {
+		return client.Link{}, usagef("%s cannot resume a session; leave out -c, and use another --id", cmd.CommandPath())
+	}
+	return link(cmd, c, false)
+}
+
 // checkTopic returns a usage error if name is not a valid topic to publish to.
 func checkTopic(name string) error {
 	if !topic.ValidName(name) {

@@ -52,7 +52,7 @@ func Acquire(ctx context.Context, link Link, name string, properties mqtt.UserPr
 func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserProperties, onWaiting func()) (err error) {
 	held := make(chan uint64, 1)
 	o := link.Options
-	o.Agreement, o.ManualAck = true, true // messages of a resumed session stay unacknowledged
+	o.Agreement = true
 	o.OnMessage = func(p *mqtt.Publish) {
 		var notice struct{ Token uint64 } // 0 while the client waits
 		switch {

@@ -54,7 +54,7 @@ func (r *Reader) Read(ctx context.Context, filter string, qos byte) (found []*Re
 		if c == nil {
 			c = &reading{complete: make(chan struct{}, 1)}
 			o := link.Options
-			o.Agreement, o.Ping, o.ManualAck, o.onMessage = true, true, true, c.receive
+			o.Agreement, o.Ping, o.OnMessage = true, true, c.receive
 			if c.conn, err = link.connect(ctx, &o); err != nil {
 				return false, err
 			}
@@ -125,13 +125,10 @@ func (c *reading) read(ctx context.Context, filter string, qos byte) ([]*Receive
 	return slices.SortedFunc(maps.Values(found), byTopic), c.conn.Unsubscribe(ctx, filter)
 }
 
-// receive keeps the last retained message of each topic. Other messages of a resumed session stay unacknowledged.
-func (c *reading) receive(conn *Client, p *mqtt.Publish) {
+// receive keeps the last retained message of each topic.
+func (c *reading) receive(p *mqtt.Publish) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(p.SubscriptionIDs) > 0 {
-		conn.Ack(p.PacketID, p.QoS)
-	}
 	switch {
 	case c.found == nil:
 	case p.Topic == topic.Snapshot:
