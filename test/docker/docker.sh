@@ -5,12 +5,17 @@
 set -eu
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
-project=foxmqtest$$
-if docker compose version >/dev/null 2>&1; then compose="docker compose"; else compose="docker-compose"; fi
+cp docker-compose.yml "$work"/
+cd "$work"
+export COMPOSE_PROJECT_NAME=foxmqtest$$
 
-run() { (cd "$work" && $compose -p "$project" "$@"); }
+# Before version 2, Compose is a program of its own.
+if ! docker compose version >/dev/null 2>&1; then
+  docker() { if [ "$1" = compose ]; then shift; docker-compose "$@"; else command docker "$@"; fi; }
+fi
+
 cleanup() {
-  run down -v -t 2 >/dev/null 2>&1 || true
+  docker compose down -v -t 2 >/dev/null 2>&1 || true
   remove_single
   rm -rf "$work"
 }
@@ -31,19 +36,15 @@ done
 remove_single
 echo "a single node admits its user"
 
-cp docker-compose.yml "$work"/
-mkdir "$work/foxmq.d"
-(
-  cd "$work"
-  docker run --rm -v "$PWD/foxmq.d:/foxmq.d" foxmq address-book from-list -O /foxmq.d 172.28.19.2:19793 172.28.19.3:19793 172.28.19.4:19793 172.28.19.5:19793
-)
+mkdir foxmq.d
+docker run --rm -v "$PWD/foxmq.d:/foxmq.d" foxmq address-book from-list -O /foxmq.d 172.28.19.2:19793 172.28.19.3:19793 172.28.19.4:19793 172.28.19.5:19793
 
 healthy() {
   for node in "$@"; do
     tries=0
-    until [ "$(docker inspect -f '{{.State.Health.Status}}' "$(run ps -q "node$node")")" = healthy ]; do
+    until [ "$(docker inspect -f '{{.State.Health.Status}}' "$(docker compose ps -q "node$node")")" = healthy ]; do
       tries=$((tries + 1))
-      if [ $tries -gt 60 ]; then echo "node$node is not healthy"; run logs --tail 40; exit 1; fi
+      if [ $tries -gt 60 ]; then echo "node$node is not healthy"; docker compose logs --tail 40; exit 1; fi
       sleep 1
     done
   done
@@ -53,7 +54,7 @@ code() { curl -s --noproxy 127.0.0.1 -o /dev/null -w '%{http_code}' "$@" || true
 
 # Each node's pages are published, and take the one token that was made for this cluster.
 pages() {
-  token=$(run exec -T node0 /foxmq token show)
+  token=$(docker compose exec -T node0 /foxmq token show)
   for port in 9883 9884 9885 9886; do
     url=http://127.0.0.1:$port
     got="$(code "$url/login") $(code "$url/status") $(code "$url/status" -H "Authorization: Bearer $token")"
@@ -62,10 +63,10 @@ pages() {
 }
 
 for stopped in 0 1 2 3; do
-  run up -d >/dev/null 2>&1
+  docker compose up -d >/dev/null 2>&1
   healthy 0 1 2 3
   pages
-  run stop -t 5 "node$stopped" >/dev/null 2>&1
+  docker compose stop -t 5 "node$stopped" >/dev/null 2>&1
   others=$(for i in 0 1 2 3; do [ $i = $stopped ] || printf '%s ' $i; done)
   for from in $others; do
     for to in $others; do
@@ -75,6 +76,6 @@ for stopped in 0 1 2 3; do
       if [ "$got" != "from $from to $to" ]; then echo "node$stopped stopped: $from to $to got '$got'"; exit 1; fi
     done
   done
-  run down -v -t 2 >/dev/null 2>&1
+  docker compose down -v -t 2 >/dev/null 2>&1
   echo "node$stopped stopped: publish and subscribe work on nodes $others"
 done

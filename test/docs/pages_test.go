@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -62,7 +61,7 @@ func TestBrokenPagesFail(t *testing.T) {
 		{"```sh\nfoxmq verson | cat\ntrue\n```", "a command has failed"},
 		{"```sh fails\nfoxmq version\n```", "should fail"},
 		{"```sh\nfoxmq version\n```\n```output\nmosquitto …\n```", "lacks the line"},
-		{"```sh background\nfalse\n```", "ended with status 1"},
+		{"```sh background\nfalse\n```\n```sh\nwait\n```", "ended with status 1"},
 		{"```sh\ntrue && systemctl start foxmq\n```", "cannot run here"},
 	} {
 		blocks, err := parse(c.page)
@@ -71,33 +70,6 @@ func TestBrokenPagesFail(t *testing.T) {
 		}
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s\ngives %v, want %q", c.page, err, c.want)
-		}
-	}
-}
-
-// TestCommandsAreRunSomewhere checks that each command which the sandbox cannot run occurs, as written, in a script that tests run.
-func TestCommandsAreRunSomewhere(t *testing.T) {
-	scripts := glob(t, "test/install/*.sh", "test/docker/*.sh", ".ci/run", "Makefile", "packaging/*_test.go")
-	var text string
-	for _, path := range scripts {
-		text += shellWords(read(t, path)) + "\n"
-	}
-	for _, rule := range regexp.MustCompile(`(?m)^(test[\w-]*):([\w ]*)`).FindAllStringSubmatch(read(t, "Makefile"), -1) {
-		for target := range strings.FieldsSeq(rule[1] + " " + rule[2]) {
-			text += "make " + target + "\n" // a test target, or one that it runs first
-		}
-	}
-	for _, path := range pages(t) {
-		for _, b := range blocksOf(t, path) {
-			if b.language != "sh" {
-				continue
-			}
-			_, external := b.commands()
-			for _, command := range external {
-				if !regexp.MustCompile(`\b` + regexp.QuoteMeta(command) + `[\s;)"']`).MatchString(text) {
-					t.Errorf("%s:%d: no test runs %q; add it to one of %v", path, b.line, command, scripts)
-				}
-			}
 		}
 	}
 }

@@ -19,7 +19,7 @@ trap 'exit 1' INT TERM
 
 fail() { echo "FAIL: $*"; exit 1; }
 on() { node=$1; shift; docker exec $name-"$node" "$@"; }
-apt() { on "$1" apt-get -y "$2" "$3" >"$work/log" 2>&1 || { cat "$work/log"; fail "apt-get $2 $3"; }; }
+quietly() { "$@" >"$work/log" 2>&1 || { cat "$work/log"; fail "$*"; }; }
 healthy() {
   for i in "$@"; do
     tries=0
@@ -34,7 +34,7 @@ healthy() {
 TMPDIR=/dev/shm mmdebstrap --quiet --variant=apt --include=systemd-sysv bookworm "$work/debian.tar" &
 debian=$!
 arch=$(dpkg --print-architecture)
-for version in v1.0.0 v1.0.1; do make -s release VERSION=$version TARGETS=linux/"$arch" DIST="$work"; done
+for version in v1.0.0 v1.0.1; do make release -s VERSION=$version TARGETS=linux/"$arch" DIST="$work"; done
 wait $debian
 docker import -c 'CMD ["/sbin/init"]' "$work/debian.tar" $name >/dev/null
 docker network create --subnet 172.28.20.0/24 $name >/dev/null
@@ -44,7 +44,8 @@ for i in 0 1 2 3; do
 done
 
 echo "a fresh install starts nothing, and prints the next command"
-for i in 0 1 2 3; do apt $i install ./foxmq-v1.0.0-linux-"$arch".deb; done
+on 1 useradd --system foxmq # the service must also work with a user that was made by hand
+for i in 0 1 2 3; do quietly on $i apt install -y ./foxmq-v1.0.0-linux-"$arch".deb; done
 grep -q 'systemctl enable --now foxmq' "$work/log" || { cat "$work/log"; fail "no next command"; }
 ! on 0 systemctl is-active foxmq >/dev/null || fail "the node runs"
 verdict=$(on 0 systemd-analyze verify foxmq.service 2>&1) && [ -z "$verdict" ] || fail "systemd-analyze verify: $verdict"
@@ -59,25 +60,32 @@ done
 healthy 0 1 2 3
 on 0 foxmq pub state -m kept -r -q 1 -u alice -P secret
 
+echo "the journal has the log, and a reload leaves the node running"
+on 0 journalctl -u foxmq >"$work/log"
+grep -q 'foxmq\[' "$work/log" || { cat "$work/log"; fail "the journal has no line of the node"; }
+pid=$(on 0 systemctl show -p MainPID foxmq)
+on 0 systemctl reload foxmq
+healthy 0
+[ "$(on 0 systemctl show -p MainPID foxmq)" = "$pid" ] || fail "the reload has ended the node"
+
 echo "an upgrade restarts them, and keeps their state"
 for i in 0 1 2 3; do
-  apt $i install ./foxmq-v1.0.1-linux-"$arch".deb
+  quietly on $i apt install -y ./foxmq-v1.0.1-linux-"$arch".deb
   healthy $i
   on $i foxmq status | grep -q v1.0.1 || fail "node $i runs the old version"
 done
-for verb in stop start; do # so that the state comes from the disks
-  for i in 0 1 2 3; do on $i systemctl $verb foxmq; done
-done
+for i in 0 1 2 3; do on $i systemctl stop foxmq; done # so that the state comes from the disks
+for i in 0 1 2 3; do on $i systemctl start foxmq; done
 healthy 0 1 2 3
 [ "$(on 3 foxmq sub state -C 1 -W 30 -u alice -P secret)" = kept ] || fail "the retained message is gone"
 
 echo "removal keeps configuration, keys and state; purge does not"
-apt 3 remove foxmq
+quietly on 3 apt remove -y foxmq
 ! on 3 systemctl is-active foxmq >/dev/null || fail "the removed node runs"
 on 3 ls /etc/foxmq/key_3.pem /etc/foxmq/users.toml /var/lib/foxmq/identity.toml >/dev/null
-apt 3 install ./foxmq-v1.0.1-linux-"$arch".deb
+quietly on 3 apt install -y ./foxmq-v1.0.1-linux-"$arch".deb
 on 3 systemctl enable --now foxmq
 healthy 3
-apt 3 purge foxmq
+quietly on 3 apt purge -y foxmq
 for dir in /etc/foxmq /var/lib/foxmq; do ! on 3 test -e $dir || fail "purge leaves $dir"; done
 echo "done"

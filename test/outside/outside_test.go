@@ -53,6 +53,9 @@ func TestExamples(t *testing.T) {
 	run(t, program, env, "go", "mod", "init", "example.com/program")
 	run(t, program, env, "go", "get", module+"@"+commit)
 	run(t, program, env, "go", "build", "-o", "bin/", "./...")
+	if api := run(t, program, env, "sh", "-c", "go doc -all github.com/foxmq/foxmq"); !strings.Contains(api, "func New(") {
+		t.Errorf("go doc does not show the API:\n%s", api)
+	}
 	run(t, work, append(env, "GOBIN="+work), "go", "install", module+"/cmd/foxmq@"+commit)
 	if version := run(t, work, nil, "./foxmq", "version"); !strings.Contains(version, commit[:12]) {
 		t.Errorf("installed at %s, the command says it is %s", commit, version)

@@ -10,6 +10,8 @@ fail_three_times() {
 
 has_dead_letter() { foxmq queue list | awk '$1 == "thumbnails" && $7 == 1 { found = 1 } END { exit !found }'; }
 
+await_truck() { eventually is_connected truck-7; }
+
 foxmq user add dispatcher secret
 foxmq run --allow-anonymous-login &
 ready

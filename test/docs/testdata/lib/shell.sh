@@ -47,6 +47,11 @@ ready() {
   for addr in "${@:-127.0.0.1:9883}"; do eventually foxmq health --admin-addr "$addr"; done
 }
 
+# is_connected CLIENT_ID: succeeds if the client is connected to the cluster.
+is_connected() {
+  curl -fsS -H "Authorization: Bearer $(foxmq token show)" '127.0.0.1:9883/v1/clients?conn_state=connected' | grep -F "\"$1\""
+}
+
 # dev [FLAG...]: starts the cluster of `foxmq dev`, and waits until it is ready.
 dev() {
   foxmq dev "$@" &
