@@ -6,11 +6,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // Condition is a test that the cluster makes at the moment when it would publish a message. It is a value of the user property foxmq-if.
@@ -111,6 +113,8 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 			return Place{}, err
 		}
 		m, unchanged := r.Message, IfUnchanged("", r.Place)
+		// Below machine level 7, instructions were stored like other properties. Published again, they would be followed in this client's name.
+		m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return replica.IsInstruction(p.Name) })
 		if err := change(&m); err != nil {
 			return Place{}, err
 		}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -114,5 +116,17 @@ func TestAHangUpStopsTheCommand(t *testing.T) {
 	code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", "kill -HUP $PPID; sleep 3600")
 	if code != 128+15 {
 		t.Errorf("exit %d, %q", code, printed)
+	}
+}
+
+// The command reads which signals its parent handles. Sending SIGTSTP instead would make a failing test hang.
+func TestCtrlZDoesNotStopAHolder(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the test needs /proc")
+	}
+	_, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", "grep SigCgt /proc/$PPID/status")
+	handled, err := strconv.ParseUint(strings.TrimSpace(strings.TrimPrefix(printed, "SigCgt:")), 16, 64)
+	if err != nil || handled&(1<<(syscall.SIGTSTP-1)) == 0 {
+		t.Errorf("SIGTSTP is not handled: %q", printed)
 	}
 }

@@ -85,6 +85,7 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 		child.Stdin = cmd.InOrStdin()
 	}
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the command would inherit an ignored signal, but not a handled one
+	ignoreSuspend()
 	err := child.Run()
 	if lost := context.Cause(claim.Context); lost != nil {
 		return &exitError{fmt.Errorf("the claim was lost, so the command was stopped: %w", lost), exitLost}
