@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -189,9 +190,7 @@ func (r *request) run(ctx context.Context, cmd *cobra.Command, args []string) er
 // ask publishes the request and prints replies to it.
 func (r *request) ask(ctx context.Context, cmd *cobra.Command, to *client.Publisher, topic string, message []byte) error {
 	key := rand.Text()
-	if r.Reply == "" {
-		r.Reply = "foxmq/reply/" + key
-	}
+	r.Reply = cmp.Or(r.Reply, "foxmq/reply/"+key)
 	replies, err := to.Subscribe(ctx, client.Feed{Filters: []mqtt.Subscription{{Filter: r.Reply, QoS: byte(r.QoS)}}})
 	if err != nil {
 		return err

@@ -121,9 +121,7 @@ type Server struct {
 // Listen opens the listener. Requests wait until Run is called; without Run, Close must be called. The error is
 // [ErrPublic] if other machines could connect without a token.
 func Listen(cfg Config) (*Server, error) {
-	if cfg.Addr == "" {
-		cfg.Addr = DefaultAddr
-	}
+	cfg.Addr = cmp.Or(cfg.Addr, DefaultAddr)
 	if cfg.Logger == nil {
 		cfg.Logger = zap.NewNop()
 	}

@@ -6,19 +6,20 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/users"
 )
 
 func TestMay(t *testing.T) {
-	var question admin.Question
+	var question users.Question
 	var refusal error
-	base, stop := serve(t, admin.Config{Node: &node{}, May: func(_ context.Context, q *admin.Question) (admin.Answer, error) {
+	base, stop := serve(t, admin.Config{Node: &node{}, May: func(_ context.Context, q *users.Question) (admin.Answer, error) {
 		question = *q
 		return admin.Answer{May: true, Why: "a rule"}, refusal
 	}})
 	defer func() { _ = stop() }()
 	const query = "/v1/may?user=a%2Fb&client=c&action=subscribe&topic=a%2F%23&qos=1"
 	code, answer := send(t, asked(t, base+query, bearing))
-	if want := (admin.Question{User: "a/b", Client: "c", Subscribe: true, Topic: "a/#", QoS: 1}); code != 200 || question != want ||
+	if want := (users.Question{User: "a/b", Client: "c", Subscribe: true, Topic: "a/#", QoS: 1}); code != 200 || question != want ||
 		answer != "{\n  \"may\": true,\n  \"why\": \"a rule\"\n}\n" {
 		t.Errorf("got %d %s for %+v", code, answer, question)
 	}

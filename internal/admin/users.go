@@ -110,16 +110,7 @@ func (s *Server) removeUser(ctx context.Context, in *userPath) (none, error) {
 }
 
 // May reports whether a client may publish or subscribe. An error means that this cannot be decided.
-type May func(ctx context.Context, q *Question) (Answer, error)
-
-// Question describes a publish or a subscription that a client wants to make.
-type Question struct {
-	User, Client string // an anonymous client's user is ""
-	Subscribe    bool   // false: publish
-	Topic        string // the topic to publish on, or the filter to subscribe to
-	QoS          byte
-	Retain       bool
-}
+type May func(ctx context.Context, q *users.Question) (Answer, error)
 
 // Answer is the answer to GET /v1/may.
 type Answer struct {
@@ -150,7 +141,9 @@ func (s *Server) may(ctx context.Context, q *mayQuery) (Answer, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	answer, err := s.cfg.May(ctx, &Question{q.User, q.Client, q.Action == "subscribe", q.Topic, q.QoS, q.Retain})
+	answer, err := s.cfg.May(ctx, &users.Question{
+		User: q.User, Client: q.Client, Subscribe: q.Action == "subscribe", Topic: q.Topic, QoS: q.QoS, Retain: q.Retain,
+	})
 	if err != nil {
 		return answer, refusal(http.StatusUnprocessableEntity, "UNDECIDED", "%v", err)
 	}

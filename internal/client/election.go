@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -155,9 +156,7 @@ func (b *ballot) handle(message string) error {
 		}
 		return nil
 	}
-	if b.first == "" {
-		b.first = requester
-	}
+	b.first = cmp.Or(b.first, requester)
 	if requester == b.election.holder {
 		b.requested = true
 		b.won = b.free() && b.first == requester

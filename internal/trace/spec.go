@@ -40,7 +40,7 @@ func (s *Spec) Check() error {
 		return errors.New("want only one of clientid, topic and ip_address")
 	case s.Topic != "" && (!topic.ValidFilter(s.Topic) || strings.HasPrefix(s.Topic, "$share/")):
 		return errors.New("topic: want a filter such as sensors/+/temperature or sensors/#, without $share")
-	case s.IPAddress != "" && !s.network().IsValid():
+	case s.IPAddress != "" && !Network(s.IPAddress).IsValid():
 		return errors.New("ip_address: want an address such as 10.1.2.3, or a network such as 10.0.0.0/8")
 	case s.Seconds < 0 || s.Seconds > maxSeconds:
 		return fmt.Errorf("seconds: want 1 to %d", maxSeconds)
@@ -54,12 +54,12 @@ func (s *Spec) Check() error {
 	return nil
 }
 
-// network returns IPAddress as a prefix, or the zero prefix if IPAddress is empty or invalid.
-func (s *Spec) network() netip.Prefix {
-	if address, err := netip.ParseAddr(s.IPAddress); err == nil {
+// Network returns an IP address or a network as a prefix, or the zero prefix if the text is empty or invalid.
+func Network(text string) netip.Prefix {
+	if address, err := netip.ParseAddr(text); err == nil {
 		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen())
 	}
-	network, _ := netip.ParsePrefix(s.IPAddress)
+	network, _ := netip.ParsePrefix(text)
 	return network
 }
 

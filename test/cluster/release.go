@@ -104,8 +104,7 @@ func checkOut(commit, dir string) error {
 
 // explain adds the last line of a command's standard error to its error.
 func explain(err error) error {
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		said := bytes.TrimSpace(exit.Stderr)
 		return fmt.Errorf("%w: %s", err, said[bytes.LastIndexByte(said, '\n')+1:])
 	}

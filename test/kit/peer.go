@@ -2,6 +2,7 @@ package kit
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"math"
 	"net"
@@ -39,9 +40,7 @@ func Enter(addr string, c *mqtt.Connect) (*Peer, *mqtt.Connack, error) {
 
 // EnterThrough sends CONNECT on conn and returns the CONNACK. It closes conn if no CONNACK arrives.
 func EnterThrough(conn net.Conn, c *mqtt.Connect) (*Peer, *mqtt.Connack, error) {
-	if c.Version == 0 {
-		c.Version = mqtt.V5
-	}
+	c.Version = cmp.Or(c.Version, mqtt.V5)
 	p := NewPeer(conn, c.Version)
 	_ = p.Send(c) // the server may have refused and closed already; its answer can still be read
 	answer, err := p.Next()

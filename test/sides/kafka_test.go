@@ -298,9 +298,7 @@ func librdkafka(t *testing.T) (addr string) {
 	cmd.Stderr = log
 	_, err = cmd.StdinPipe() // it runs until that is closed
 	must(t, err)
-	forking.Lock()
 	err = cmd.Start()
-	forking.Unlock()
 	must(t, err)
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	kit.Await(t, "the mock's address", func() bool {

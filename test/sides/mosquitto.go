@@ -34,7 +34,7 @@ log_type subscribe
 
 // Mosquitto runs a Mosquitto until the test ends, with these extra lines of configuration.
 func Mosquitto(t testing.TB, lines ...string) *MosquittoServer {
-	dir, addr := t.TempDir(), freeAddr(t)
+	dir, addr := t.TempDir(), kit.FreeAddr(t, "tcp")
 	_, port, _ := net.SplitHostPort(addr)
 	config, acl, log := filepath.Join(dir, "config"), filepath.Join(dir, "acl"), filepath.Join(dir, "log")
 	must(t, os.WriteFile(acl, []byte("pattern deny "+Refused+"/#\npattern readwrite #\n"), 0o600))

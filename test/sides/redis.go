@@ -24,7 +24,7 @@ type RedisServer struct {
 
 // Redis runs a Redis server until the test ends.
 func Redis(t testing.TB) *RedisServer {
-	addr := freeAddr(t)
+	addr := kit.FreeAddr(t, "tcp")
 	_, port, _ := net.SplitHostPort(addr)
 	run(t, addr, "/usr/bin/redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", "")
 	s := &RedisServer{Relay: newRelay(t, addr), last: map[string]string{}}

@@ -34,7 +34,7 @@ type Relay struct {
 }
 
 func newRelay(t testing.TB, direct string) *Relay {
-	r := &Relay{Addr: freeAddr(t), Direct: direct, t: t}
+	r := &Relay{Addr: kit.FreeAddr(t, "tcp"), Direct: direct, t: t}
 	r.Start()
 	t.Cleanup(r.Stop)
 	return r

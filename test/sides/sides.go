@@ -65,25 +65,12 @@ func Need(t testing.TB, program string) {
 	}
 }
 
-// forking keeps programs from starting during a search for a free port. Until its exec, a child process holds the sockets of its parent,
-// and so the port that was just found free.
-var forking sync.Mutex
-
-func freeAddr(t testing.TB) string {
-	forking.Lock()
-	defer forking.Unlock()
-	return kit.FreeAddr(t, "tcp")
-}
-
 // run starts a server and waits until it listens. The server is killed when the test ends, even if the test process crashes.
 func run(t testing.TB, addr string, command ...string) {
 	t.Helper()
 	Need(t, command[0])
 	cmd := exec.Command("setpriv", append([]string{"--pdeathsig=KILL"}, command...)...)
-	forking.Lock()
-	err := cmd.Start()
-	forking.Unlock()
-	must(t, err)
+	must(t, cmd.Start())
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	kit.Await(t, command[0]+" to listen", func() bool {
 		conn, err := net.Dial("tcp", addr)

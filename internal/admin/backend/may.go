@@ -14,14 +14,13 @@ import (
 
 // may reports whether a client may publish or subscribe. It asks the source of users (such as users.toml or a database) that would check
 // the client's login.
-func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer, err error) {
-	q := users.Question{User: asked.User, Client: asked.Client, Subscribe: asked.Subscribe, Topic: asked.Topic, QoS: asked.QoS, Retain: asked.Retain}
+func (p *Parts) may(ctx context.Context, q *users.Question) (a admin.Answer, err error) {
 	q.Plain = p.Node.Node().Level() < level.Queues && (topic.IsDirect(q.Topic) || topic.IsQueue(q.Topic))
 	if err := q.Check(); err != nil {
 		return a, err
 	}
 	if q.Joins() {
-		if a.Why, err = p.lookUpQueue(&q); a.Why != "" || err != nil {
+		if a.Why, err = p.lookUpQueue(q); a.Why != "" || err != nil {
 			return a, err
 		}
 	}
@@ -29,7 +28,7 @@ func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer,
 		q.User = ""
 	}
 	if !p.Users.Knows(q.User) {
-		a.May, a.Why, err = p.Sources.Explain(ctx, p.ClusterUsers, &q)
+		a.May, a.Why, err = p.Sources.Explain(ctx, p.ClusterUsers, q)
 		switch {
 		case !errors.Is(err, sources.ErrUnknown):
 			return a, err
@@ -39,7 +38,7 @@ func (p *Parts) may(ctx context.Context, asked *admin.Question) (a admin.Answer,
 			return admin.Answer{Why: "there is no such user"}, nil
 		}
 	}
-	a.May, a.Why = p.Users.Explain(&q)
+	a.May, a.Why = p.Users.Explain(q)
 	return a, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/trace"
 )
 
 // Client is a connected client, or the session of a disconnected client.
@@ -68,18 +69,10 @@ type ConnectionQuery struct {
 
 // Check validates the query.
 func (q ClientQuery) Check() error {
-	if q.IPAddress != "" && !q.network().IsValid() {
+	if q.IPAddress != "" && !trace.Network(q.IPAddress).IsValid() {
 		return errors.New("ip_address: want an address, or a prefix such as 192.0.2.0/24")
 	}
 	return q.check()
-}
-
-func (q *ConnectionQuery) network() netip.Prefix {
-	if ip, err := netip.ParseAddr(q.IPAddress); err == nil {
-		return netip.PrefixFrom(ip.Unmap(), ip.Unmap().BitLen())
-	}
-	network, _ := netip.ParsePrefix(q.IPAddress)
-	return network
 }
 
 func (q *ClientQuery) matches(id string, node int, connected bool) bool {
@@ -102,7 +95,7 @@ func (c *Cluster) Clients(ctx context.Context, q *ClientQuery) (List[Client], er
 func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
-			self, network, all := c.cfg.Members.Self(), q.network(), q.ConnectionQuery == ConnectionQuery{}
+			self, network, all := c.cfg.Members.Self(), trace.Network(q.IPAddress), q.ConnectionQuery == ConnectionQuery{}
 			for v := range c.cfg.Broker.Views() {
 				if q.matches(v.ID(), self, true) && (all || q.matchesConnection(v, network)) {
 					found(connectedKey(m, v, self, q.Sort))

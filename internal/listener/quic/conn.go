@@ -31,8 +31,7 @@ type Conn struct {
 // Read implements net.Conn. It returns io.EOF when the client has closed its side of the stream, or the connection.
 func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.stream.Read(p)
-	var closed *quic.ApplicationError
-	if errors.As(err, &closed) && closed.Remote {
+	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.Remote {
 		err = io.EOF
 	}
 	return n, err
