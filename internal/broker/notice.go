@@ -59,7 +59,7 @@ func (c *client) noticeEntry(m *replica.Message, ids []uint32) (e session.Entry[
 
 func (o *outgoing) isNotice() bool { return o.extras != nil && o.extras.notice }
 
-var errSharedNotice = errors.New("what the cluster tells a connection cannot be shared or queued")
+var errSharedNotice = errors.New("this topic is for one connection only; subscribe without $share or $queue")
 
 // checkNotice refuses or grants a subscription to notices where permissions do not matter. Otherwise decided is false.
 func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decided bool) {
@@ -89,7 +89,7 @@ func (q *request) switchedOn(p *mqtt.Subscribe, property string) (on bool) {
 		case !q.client.broker.hasShares():
 			err = needsLevel(name)
 		case value != "1":
-			err = fmt.Errorf("%s: want 1", name)
+			err = fmt.Errorf("%s has a value other than 1; set it to 1 or leave it out", name)
 		default:
 			on = true
 		}

@@ -43,7 +43,7 @@ func TestASnapshotIsOrdered(t *testing.T) {
 		reader.getsUntimed("SUBACK #1 00 00 83 83 …", `PUBLISH a/1 "new" retain index=5`, marker("a/#", 6), marker("empty", 6))
 
 		reader.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("snapshot=yes")})
-		reader.gets("SUBACK #1 83 foxmq-snapshot: want 1")
+		reader.gets("SUBACK #1 83 foxmq-snapshot has a value other than 1; set it to 1 or leave it out")
 	})
 }
 

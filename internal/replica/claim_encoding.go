@@ -34,7 +34,7 @@ func (d *decoder) claiming() Command {
 			return s
 		}
 	}
-	d.Fail("lease without a subscription")
+	d.Fail("a lease is not followed by a subscription")
 	return nil
 }
 

@@ -69,7 +69,7 @@ func (d *decoder) conditions() (conditions []Condition) {
 	for range d.count(MaxConditions) {
 		c := Condition{ConditionKind(d.flags(byte(conditionKinds))), string(d.Block(math.MaxUint16)), d.Uvarint(), d.uint32(), d.Uvarint()}
 		if conditions = append(conditions, c); !topic.ValidName(c.Topic) && (c.Topic != "" || c.Kind == IfClaim) {
-			d.Fail("topic of a condition")
+			d.Fail("a condition's topic is missing or is not a valid topic name")
 		}
 	}
 	return conditions

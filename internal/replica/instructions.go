@@ -143,11 +143,11 @@ func (d *decoder) instructed() Command {
 	case kindConnect:
 		c := d.connect()
 		if c.WillInstructions = in; !in.suitWill(c.Will) {
-			d.Fail("instructions of a will")
+			d.Fail("a CONNECT has instructions but no will, or its will has a deduplication ID")
 		}
 		return c
 	}
-	d.Fail("instructions for a command without a message")
+	d.Fail("a command has instructions but no message")
 	return nil
 }
 

@@ -40,7 +40,7 @@ func (d *decoder) sender() *Sender {
 	d.require(level.Shares)
 	user, client := d.Block(MaxUser), d.Block(math.MaxUint16)
 	if !validClientID(client) {
-		d.Fail("sender")
+		d.Fail("the sender's client ID is empty, is not UTF-8 or contains U+0000")
 	}
 	return &Sender{User: string(user), ClientID: string(client), Connected: d.Uvarint(), UserUnknown: d.flags(2) != 0}
 }

@@ -24,7 +24,7 @@ func (t *Timer) append(dst []byte) []byte {
 func (d *decoder) timer() *Timer {
 	t := &Timer{Cancel: d.flags(2) != 0, Name: string(d.Block(MaxTimerName)), Delay: time.Duration(d.AtMost(uint64(MaxDelay))), Address: d.address()}
 	if t.Cancel && t.Name == "" {
-		d.Fail("no timer to cancel")
+		d.Fail("the timer to cancel has no name")
 	}
 	return t
 }
@@ -35,7 +35,7 @@ func (d *decoder) address() netip.Addr {
 	b := d.Block(16)
 	a, ok := netip.AddrFromSlice(b)
 	if !ok && len(b) > 0 {
-		d.Fail("address")
+		d.Fail("a timer's IP address is neither 4 nor 16 bytes long")
 	}
 	return a
 }
