@@ -3,17 +3,7 @@ package session
 import "slices"
 
 // PubAck completes a message at QoS 1.
-func (s *Session[M]) PubAck(id uint16) error {
-	state, err := s.out.find(id)
-	if err != nil {
-		return err
-	}
-	if *state != awaitsAck {
-		return ErrWrongAck
-	}
-	s.finish(id, state)
-	return nil
-}
+func (s *Session[M]) PubAck(id uint16) error { return s.complete(id, awaitsAck) }
 
 // Receipt says how to answer a PUBREC.
 type Receipt uint8
@@ -52,12 +42,15 @@ func (s *Session[M]) PubRec(id uint16, refused bool) (Receipt, error) {
 }
 
 // PubComp completes a message at QoS 2.
-func (s *Session[M]) PubComp(id uint16) error {
+func (s *Session[M]) PubComp(id uint16) error { return s.complete(id, awaitsComp) }
+
+// complete finishes a message, or returns ErrWrongAck if the message is not in the expected state.
+func (s *Session[M]) complete(id uint16, expected progress) error {
 	state, err := s.out.find(id)
 	if err != nil {
 		return err
 	}
-	if *state != awaitsComp {
+	if *state != expected {
 		return ErrWrongAck
 	}
 	s.finish(id, state)
