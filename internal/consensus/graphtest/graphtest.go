@@ -100,6 +100,9 @@ func (in *Intake) Offer(ev *event.Event) (inserted []*event.Event, decided []con
 	return inserted, decided
 }
 
+// Has reports whether an event has been inserted.
+func (in *Intake) Has(id event.ID) bool { return in.known[id] }
+
 func (in *Intake) ready(ev *event.Event) bool {
 	if ev.BirthRound > in.view.Pending() {
 		return false

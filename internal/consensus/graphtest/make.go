@@ -7,8 +7,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// startTime is the time of the first step, in ns.
-const startTime = 1_000_000_000_000
+// StartTime is the time of the first step, in ns.
+const StartTime = 1_000_000_000_000
 
 // create makes the next event of a member.
 func (w *world) create(n *node) *event.Event {
@@ -20,13 +20,13 @@ func (w *world) create(n *node) *event.Event {
 	for _, p := range w.otherParents(n) {
 		ev.Parents = append(ev.Parents, p.AsParent())
 	}
-	ev.BirthRound = max(ev.BirthRound, leastBirthRound(ev))
+	ev.BirthRound = max(ev.BirthRound, LeastBirthRound(ev))
 	ev.Time = w.stamp(n)
 	ev.Payload = w.payload()
 	if n.faulty {
 		w.lie(n, ev)
 	}
-	if err := ev.Seal(domain); err != nil {
+	if err := ev.Seal(Domain); err != nil {
 		panic("graphtest: " + err.Error()) // every plan creates well-formed events
 	}
 	for i := range ev.Signature { // consensus does not verify signatures, and must not depend on them
@@ -76,9 +76,9 @@ func (w *world) otherParents(n *node) []*event.Event {
 
 // stamp returns the time for the member's next event.
 func (w *world) stamp(n *node) int64 {
-	now := startTime + int64(w.step)*w.clock + n.skew
+	now := StartTime + int64(w.step)*w.clock + n.skew
 	if n.frozen {
-		now = startTime
+		now = StartTime
 	}
 	n.last = max(n.last+1, now)
 	return n.last
@@ -115,7 +115,7 @@ func (w *world) fabricateParent(n *node, ev *event.Event) {
 	case 1: // a birth round that is not the parent's
 		p.BirthRound = 1 + w.rng.Uint64N(ev.BirthRound)
 	case 2: // a time that is not after the self-parent's
-		ev.Time -= w.rng.Int64N(ev.Time - startTime + 1)
+		ev.Time -= w.rng.Int64N(ev.Time - StartTime + 1)
 	case 3: // an ancient parent that does not exist
 		if ancient := n.view.Ancient(); ancient > 1 {
 			p.ID[0]++
@@ -128,8 +128,17 @@ func (w *world) fabricateParent(n *node, ev *event.Event) {
 
 // misdateEvent sets the birth round to the lowest one that the parents allow, or up to two rounds more.
 func (w *world) misdateEvent(ev *event.Event) {
-	ev.BirthRound = leastBirthRound(ev)
+	ev.BirthRound = LeastBirthRound(ev)
 	if w.rng.IntN(2) == 0 {
 		ev.BirthRound += w.rng.Uint64N(3)
 	}
+}
+
+// LeastBirthRound returns the lowest birth round that the event's parents allow.
+func LeastBirthRound(ev *event.Event) uint64 {
+	least := uint64(1)
+	for _, p := range ev.Parents {
+		least = max(least, p.BirthRound)
+	}
+	return least
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// domain is the signature domain of all generated events.
-var domain = event.Domain{'t', 'e', 's', 't'}
+// Domain is the signature domain of all generated events.
+var Domain = event.Domain{'t', 'e', 's', 't'}
 
 // world is the simulated cluster that generates a graph. Time is counted in steps, and one member creates an event in each.
 type world struct {

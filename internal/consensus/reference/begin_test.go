@@ -43,11 +43,11 @@ func later(g *graphtest.Graph, rounds uint64) *graphtest.Graph {
 // TestABeginningIsAnEmptyGraph plays graphs after round 1000 as from round 1 on.
 func TestABeginningIsAnEmptyGraph(t *testing.T) {
 	forEachGraph(t, graphs()/10, func(g *graphtest.Graph) error {
-		first, err := play(later(g, 0), consensus.Snapshot{})
+		first, err := playFrom(later(g, 0), consensus.Snapshot{})
 		if err != nil {
 			return err
 		}
-		second, err := play(later(g, before), consensus.Snapshot{Round: before, Time: 1e9})
+		second, err := playFrom(later(g, before), consensus.Snapshot{Round: before, Time: 1e9})
 		if err != nil || g.Faulty > 0 { // of two events of a fork the one with the lower ID may be a judge
 			return err
 		}
@@ -63,8 +63,8 @@ func TestABeginningIsAnEmptyGraph(t *testing.T) {
 	})
 }
 
-// play hands the graph to the engine and the oracle that go on from a beginning, and describes the rounds that both decide.
-func play(g *graphtest.Graph, beginning consensus.Snapshot) (rounds []string, err error) {
+// playFrom hands the graph to the engine and the oracle that go on from a beginning, and describes the rounds that both decide.
+func playFrom(g *graphtest.Graph, beginning consensus.Snapshot) (rounds []string, err error) {
 	p := newPair(g, consensus.NoMutation)
 	if p.fast, err = consensus.Restore(config(g), beginning); err != nil {
 		return nil, err

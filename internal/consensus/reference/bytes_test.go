@@ -14,7 +14,7 @@ func FuzzGraphFromBytes(f *testing.F) {
 	for _, data := range written() {
 		f.Add(data)
 	}
-	f.Fuzz(func(t *testing.T, data []byte) { checkAll(t, graphtest.FromBytes(data, open)) })
+	f.Fuzz(func(t *testing.T, data []byte) { checkAll(t, decodeGraph(data, open)) })
 }
 
 // checkAll compares the engine with the oracle event by event, in other orders of arrival, and from snapshots. With at most f
@@ -63,7 +63,7 @@ func graphFromBytes(seed uint64) *graphtest.Graph {
 			data[rng.IntN(len(data))] = byte(rng.Uint32())
 		}
 	}
-	return graphtest.FromBytes(data, open)
+	return decodeGraph(data, open)
 }
 
 // randomBytes returns a string with a varying share of zero bytes and of repetition, because votes only stay split if a

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 	"github.com/foxmq/foxmq/test/golden"
 )
 
@@ -37,7 +36,7 @@ func TestDrawingsAreChecked(t *testing.T) {
 
 // narrate tells what becomes of a drawing.
 func narrate(drawing string) (string, error) {
-	d, err := graphtest.Parse(drawing)
+	d, err := parseDrawing(drawing)
 	if err != nil {
 		return "", err
 	}

@@ -15,7 +15,7 @@ import (
 // decided round.
 type narrator struct {
 	*pair
-	*graphtest.Drawn
+	*Drawn
 	err error // the first
 
 	grid      strings.Builder
@@ -27,7 +27,7 @@ type narrator struct {
 	twinTold int               // rounds that it decided since
 }
 
-func newNarrator(d *graphtest.Drawn) *narrator {
+func newNarrator(d *Drawn) *narrator {
 	g := &graphtest.Graph{Members: d.Members, CoinPeriod: d.CoinPeriod, RoundsKept: d.RoundsKept}
 	n := &narrator{Drawn: d, pair: newPair(g, consensus.NoMutation)}
 	n.slow.Watch(func(m reference.Explanation) { n.minutes = append(n.minutes, m) })

@@ -6,8 +6,7 @@
 // package event by event. To change the algorithm, change the page first, then both implementations.
 //
 // The graph is in reference.go, rounds and strongly seeing in seeing.go, elections in fame.go, and the order within a decided
-// round in order.go. check.go checks invariants that hold for every graph with at most f faulty members. explain.go records
-// how a round was decided.
+// round in order.go. check.go checks invariants that hold for every graph with at most f faulty members.
 package reference
 
 import (
@@ -30,8 +29,8 @@ type Oracle struct {
 	last    int64     // consensus time of the last transaction ordered, ns
 	err     error
 
-	votes     map[ballot]bool   // cache of the votes in the pending round's election; reset by evaluate
-	watch     func(Explanation) // nil unless Watch was called
+	votes     map[ballot]bool        // cache of the votes in the pending round's election; reset by evaluate
+	watch     func(judges []*vertex) // set by tests; called when an election ends, before the round is ordered
 	check     bool
 	violation error
 }
@@ -87,7 +86,7 @@ func (o *Oracle) Insert(ev *event.Event) []consensus.Round {
 			return decided
 		}
 		if o.watch != nil {
-			o.watch(o.explain(judges))
+			o.watch(judges)
 		}
 		decided = append(decided, o.decide(judges))
 	}

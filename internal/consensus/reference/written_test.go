@@ -3,7 +3,7 @@ package reference_test
 // forks, in the last byte of a step, lets its member go on from an older event than its latest.
 const forks = 4
 
-// written are graphs whose bytes a person wrote down, as FromBytes explains them.
+// written are graphs whose bytes a person wrote down, as decodeGraph explains them.
 func written() [][]byte {
 	textbook := []byte{3, 0, 0}
 	alone := []byte{0, 1 << 2, 0}

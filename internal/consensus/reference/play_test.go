@@ -1,26 +1,28 @@
-package graphtest
+package reference_test
 
 import (
 	"encoding/binary"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
 // play generates a graph step by step, as directed by its caller.
 type play struct {
-	*Graph
+	*graphtest.Graph
 	now      int   // the current step
 	tick     int64 // duration of a step, in ns
 	next     int   // the member that creates the next event
 	authors  []*author
 	byID     map[event.ID]*event.Event
-	observer *Intake
+	observer *graphtest.Intake
 	late     [16][]*event.Event // events in transit to the observer, by step of arrival modulo 16
 }
 
 // author is a member with the events that it knows.
 type author struct {
-	*Intake
+	*graphtest.Intake
+	view    graphtest.View
 	creator int
 	offered map[event.ID]bool
 	made    []*event.Event // its events on all branches
@@ -28,12 +30,12 @@ type author struct {
 	lied    bool // it has behaved as no correct member would
 }
 
-func newPlay(g *Graph, liars byte, open Open) *play {
-	view := func() *Intake { return NewIntake(open(g.Members, g.CoinPeriod, g.RoundsKept)) }
-	p := &play{Graph: g, byID: map[event.ID]*event.Event{}, observer: view()}
+func newPlay(g *graphtest.Graph, liars byte, open graphtest.Open) *play {
+	p := &play{Graph: g, byID: map[event.ID]*event.Event{}, observer: graphtest.NewIntake(open(g.Members, g.CoinPeriod, g.RoundsKept))}
 	for m := range g.Members {
+		view := open(g.Members, g.CoinPeriod, g.RoundsKept)
 		p.authors = append(p.authors, &author{
-			Intake: view(), creator: m, offered: map[event.ID]bool{}, mayLie: named(liars&15, m) || named(liars>>4, m),
+			Intake: graphtest.NewIntake(view), view: view, creator: m, offered: map[event.ID]bool{}, mayLie: named(liars&15, m) || named(liars>>4, m),
 		})
 	}
 	return p
@@ -50,8 +52,8 @@ func (p *play) createEvent(s step) {
 	}
 	ev := p.event(a, s)
 	a.lied = p.lie(a, ev, s) || a.lied
-	if err := ev.Seal(domain); err != nil {
-		panic("graphtest: " + err.Error()) // every step makes an event of a valid shape
+	if err := ev.Seal(graphtest.Domain); err != nil {
+		panic(err) // every step makes an event of a valid shape
 	}
 	id := ev.ID()
 	copy(ev.Signature[:], id[16:]) // consensus does not verify signatures, and must not depend on them
@@ -97,7 +99,7 @@ func (p *play) offerWithAncestors(a *author, ev *event.Event) bool {
 		}
 		a.Offer(ev)
 	}
-	return a.known[ev.ID()]
+	return a.Has(ev.ID())
 }
 
 // event creates the next event of a member as a correct member would, except that it builds on an older event if the step forks.
@@ -116,7 +118,7 @@ func (p *play) event(a *author, s step) *event.Event {
 			ev.Parents = append(ev.Parents, parent.AsParent())
 		}
 	}
-	ev.BirthRound = max(a.view.Pending(), leastBirthRound(ev))
+	ev.BirthRound = max(a.view.Pending(), graphtest.LeastBirthRound(ev))
 	for i := range s.txs {
 		ev.Payload = event.AppendTransaction(ev.Payload, binary.BigEndian.AppendUint32(nil, uint32(p.now<<2+i)))
 	}
@@ -144,25 +146,16 @@ func (p *play) selfParent(a *author, s step) *event.Event {
 
 // clock returns a member's time in ns. For most values of the argument state it is the true time.
 func (p *play) clock(state int) int64 {
-	now := startTime + int64(p.now)*p.tick
+	now := graphtest.StartTime + int64(p.now)*p.tick
 	switch state {
 	case 5:
-		return startTime // the clock has stopped
+		return graphtest.StartTime // the clock has stopped
 	case 6:
 		return now - 20*p.tick
 	case 7:
 		return now + 20*p.tick
 	}
 	return now
-}
-
-// leastBirthRound returns the lowest birth round that the event's parents allow.
-func leastBirthRound(ev *event.Event) uint64 {
-	least := uint64(1)
-	for _, p := range ev.Parents {
-		least = max(least, p.BirthRound)
-	}
-	return least
 }
 
 // lie is a deviation of a faulty member. Values without a name mean correct behaviour.
@@ -189,7 +182,7 @@ func (p *play) lie(a *author, ev *event.Event, s step) bool {
 	case early:
 		ev.Time = max(0, ev.Time-int64(1+s.extent)*1e6)
 	case lowBirth:
-		ev.BirthRound = leastBirthRound(ev)
+		ev.BirthRound = graphtest.LeastBirthRound(ev)
 	case highBirth:
 		ev.BirthRound += 1 + extent%3
 	case wrongSeq, wrongBirth, wrongID, noSuchParent:

@@ -1,4 +1,6 @@
-package graphtest
+package reference_test
+
+import "github.com/foxmq/foxmq/internal/consensus/graphtest"
 
 const (
 	headBytes = 3   // bytes that describe the cluster
@@ -6,7 +8,7 @@ const (
 	maxSteps  = 160 // more events would take the reference implementation too long
 )
 
-// FromBytes returns the graph that a byte string encodes. Every string is valid, so that a fuzzer can change any byte.
+// decodeGraph returns the graph that a byte string encodes. Every string is valid, so that a fuzzer can change any byte.
 // Zero bytes give the simplest graph: members create events in rotation, each with the latest event of every other member
 // as a parent.
 //
@@ -29,10 +31,10 @@ const (
 // Correct members only use parents that they could insert together with all ancestors, and give each event the first round that they have
 // not decided as its birth round. Their clocks may be wrong and their choice of parents unusual, because consensus must not depend on
 // either.
-func FromBytes(data []byte, open Open) *Graph {
+func decodeGraph(data []byte, open graphtest.Open) *graphtest.Graph {
 	var head [headBytes]byte
 	data = data[copy(head[:], data):]
-	g := &Graph{
+	g := &graphtest.Graph{
 		Kind: "bytes", Members: 1 + int(head[0])%7,
 		CoinPeriod: 3 + int(head[1])%4, RoundsKept: []int{26, 1, 2, 3}[head[1]/4%4],
 	}

@@ -43,7 +43,9 @@ type Received struct {
 }
 
 // Watch makes the oracle call f with the explanation of each round that it decides.
-func (o *Oracle) Watch(f func(Explanation)) { o.watch = f }
+func (o *Oracle) Watch(f func(Explanation)) {
+	o.watch = func(judges []*vertex) { f(o.explain(judges)) }
+}
 
 // explain describes the finished election and the events that it orders.
 func (o *Oracle) explain(judges []*vertex) Explanation {

@@ -1,4 +1,4 @@
-package graphtest
+package reference_test
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
 // Drawn is a graph written as text, with a column for each member and time running downwards.
@@ -51,8 +52,8 @@ type Scene interface {
 	Snapshot()
 }
 
-// Parse parses a drawing. Lines that start with # are comments.
-func Parse(text string) (*Drawn, error) {
+// parseDrawing parses a drawing. Lines that start with # are comments.
+func parseDrawing(text string) (*Drawn, error) {
 	d := &Drawn{
 		CoinPeriod: consensus.DefaultCoinPeriod, RoundsKept: consensus.DefaultRoundsKept,
 		Names: map[event.ID]string{}, byName: map[string]*event.Event{}, latest: map[byte]*event.Event{},
@@ -147,7 +148,7 @@ func (d *Drawn) event(cell string, time int64, birth uint64) (*event.Event, stri
 	if d.byName[name] != nil {
 		return nil, "", fmt.Errorf("is drawn twice")
 	}
-	if err := ev.Seal(domain); err != nil {
+	if err := ev.Seal(graphtest.Domain); err != nil {
 		return nil, "", err
 	}
 	d.byName[name], d.Names[ev.ID()] = ev, name
