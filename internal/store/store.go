@@ -113,7 +113,6 @@ type Recovered struct {
 	Base     []byte // consensus snapshot of the last checkpoint; nil: no checkpoint yet
 	Proof    []byte // lets peers verify the last checkpoint; nil: missing or damaged
 	Notes    []byte // last written by SetNotes; nil: never
-	Records  uint64 // number of records in the state
 	CutBytes int64  // size of an unfinished record at the log's end, left by a crash
 	Corrupt  error  // damage at which the log was cut; the removed part was copied to log/corrupt
 	Level    uint64 // machine level that a program must support to open the directory
@@ -216,7 +215,7 @@ func (s *Store) openLog(h header) (err error) {
 		r.Corrupt = found.Corrupt
 	}
 	if h.Segment > 0 {
-		r.Meta, r.Proof, r.Records = h.Meta, s.proofs.find(h.Meta), h.Records
+		r.Meta, r.Proof = h.Meta, s.proofs.find(h.Meta)
 	}
 	if !r.Unsure {
 		_ = s.markUnsynced() // on failure, the first urgent Append fails too

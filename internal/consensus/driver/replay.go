@@ -34,9 +34,6 @@ func Beginning(round uint64, time int64) Snapshot {
 // begins reports whether the snapshot is of a graph that follows an earlier one and has no decided round yet.
 func (s *Snapshot) begins() bool { return s.Round > 0 && len(s.Judges) == 0 && len(s.Births) == 0 }
 
-// Snapshot returns the driver's state. It shares only the events with the driver.
-func (d *Driver) Snapshot() Snapshot { return d.complete(d.engine.Snapshot(), d.engine.Ancient()) }
-
 // complete adds the driver's fields to a snapshot of the engine. The argument ancient is the birth round below which events were ancient at
 // the time of the snapshot. All events that were not ancient then must still be in the window, the driver's copy of the graph.
 func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {

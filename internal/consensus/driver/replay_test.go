@@ -176,3 +176,6 @@ func TestSnapshotKeepsWhatWasHeld(t *testing.T) {
 		}
 	}
 }
+
+// Snapshot returns the driver's state. It shares only the events with the driver.
+func (d *Driver) Snapshot() Snapshot { return d.complete(d.engine.Snapshot(), d.engine.Ancient()) }

@@ -57,12 +57,6 @@ func New(members, coinPeriod, roundsKept int) *Oracle {
 	}
 }
 
-// Begin sets the round and the consensus time, in ns, after which the graph starts. It must be called before the first
-// Insert.
-func (o *Oracle) Begin(round uint64, time int64) {
-	o.pending, o.ancient, o.last = round+1, round+1, time
-}
-
 // Insert adds an event whose ID has been computed, and returns the rounds that it decided. Each parent must have been inserted before or be
 // ancient. Known and ancient events are ignored.
 func (o *Oracle) Insert(ev *event.Event) []consensus.Round {
@@ -128,9 +122,6 @@ func (o *Oracle) Pending() uint64 { return o.pending }
 // Ancient returns the lowest birth round that is not ancient.
 func (o *Oracle) Ancient() uint64 { return o.ancient }
 
-// Err returns the error that stopped ordering for good, or nil.
-func (o *Oracle) Err() error { return o.err }
-
 // RoundOf returns an event's round, consensus.NegInf if it has none or is unknown.
 func (o *Oracle) RoundOf(id event.ID) int64 {
 	if x := o.byID[id]; x != nil {
@@ -143,12 +134,4 @@ func (o *Oracle) RoundOf(id event.ID) int64 {
 func (o *Oracle) Witness(id event.ID) bool {
 	x := o.byID[id]
 	return x != nil && x.witness()
-}
-
-// Fame returns the current result of the pending round's election for an event.
-func (o *Oracle) Fame(id event.ID) Fame {
-	if x := o.byID[id]; x != nil && o.candidate(x) {
-		return o.fame(x)
-	}
-	return Undecided
 }
