@@ -92,6 +92,30 @@ var plantedBugs = []struct {
 	{"oldest events first", []substitution{{
 		"internal/consensus/driver/mutation.go", "!consensus.MutationsBuilt || d.cfg.Mutation != OldestFirst", "consensus.MutationsBuilt",
 	}}},
+	// A node tests conditions against its own state when a message arrives. If they hold there, it submits the message without them.
+	{"conditions at the door", []substitution{{
+		"internal/replica/condition.go", "func (m *Machine) unmet(",
+		"func (m *Machine) Holds(all []Condition, msg *Message) bool { return m.unmet(nil, all, msg) == nil }\n\nfunc (m *Machine) unmet(",
+	}, {
+		"internal/broker/publish.go", "\tu.publish.Instructions = instructed.instructions()\n", `	if instructed != nil {
+			c.source.Pause()
+			_ = c.broker.config.State.Do(func(m *replica.Machine) {
+				if m.Holds(instructed.If, &u.publish.Message) {
+					instructed.If = nil
+				}
+			})
+		}
+		u.publish.Instructions = instructed.instructions()
+`,
+	}}},
+	// A name passes to the next in line as soon as the cluster has ended its holder's connection.
+	{"no lease", []substitution{{
+		"internal/replica/claim_lease.go", "m.surelyAfter(ClaimProofPeriod+t.lease.Length)", "m.running.now+1",
+	}}},
+	// The cluster does not remember the ID of a message, so a repetition is tested and published again.
+	{"once is forgotten", []substitution{{
+		"internal/replica/instructions.go", `res.Answer = &answer; in.Once != ""`, "res.Answer = &answer; false",
+	}}},
 }
 
 // plant returns the changed files by their absolute paths.
