@@ -209,6 +209,7 @@ const (
 // webhook is the remote system of the cluster's bridge.
 type webhook struct {
 	records sync.Map // a *record for the name of each set of clients
+	file    string   // the cluster's file of bridges; only the directing goroutine uses it
 }
 
 func (w *webhook) ServeHTTP(answer http.ResponseWriter, r *http.Request) {
@@ -239,13 +240,30 @@ func (c *clients) startBridge() {
 		listener, err := l.outside.Listen(l.ctx, "tcp", webhookAddr)
 		l.check(err)
 		go func() { _ = (&http.Server{Handler: l.hook, ReadHeaderTimeout: time.Minute}).Serve(listener) }()
-		l.await("the bridge is configured", readyWithin, func() error {
-			_, err := l.present()[0].request("PUT /v1/bridges/config", map[string]string{"toml": bridgeFile})
-			return err
-		})
 	}
+	l.configureBridges(bridgeFile)
 	c.bridged = &record{load: c.load, got: verdict.Subscriber{Name: "the bridge"}}
 	l.hook.records.Store(c.name, c.bridged)
+}
+
+// configureBridges gives the cluster this file of bridges, unless it has it.
+func (l *life) configureBridges(file string) {
+	if l.hook.file != file {
+		l.await("the bridges are configured", readyWithin, func() error {
+			_, err := l.present()[0].request("PUT /v1/bridges/config", map[string]any{"toml": file, "remove": true})
+			return err
+		})
+		l.hook.file = file
+	}
+}
+
+// removeBridge removes the bridge once it has sent all messages. A cluster with a bridge is never idle, since the lease is renewed.
+func (c *clients) removeBridge() {
+	if c.bridged != nil {
+		promised := c.crowd.History().Promised()
+		kit.Comes(kit.Patience, func() bool { return c.bridged.hasAll(promised) }) // finish judges what is missing
+		c.life.configureBridges("# no bridges\n")
+	}
 }
 
 // stop disconnects all clients. It does nothing if c is nil.

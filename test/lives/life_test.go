@@ -47,6 +47,7 @@ type life struct {
 
 	upgraded atomic.Bool // the new program has been installed on some host
 	forgot   sync.Map    // has the numbers of the members that have lost events which they signed; see mayFork
+	epochs   sync.Map    // by epoch: the round and index with which the first node began it
 	members  atomic.Pointer[[]*host]
 
 	// Only the directing goroutine changes these fields, and only while no fault runs.

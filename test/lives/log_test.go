@@ -45,6 +45,7 @@ var divergence = []string{"members disagree about the state", "the state differs
 // More lines of the nodes on which checks depend.
 const (
 	equivocation   = "equivocation: member signed two events"
+	epochBegun     = "epoch begun"
 	levelRaised    = "machine level raised"
 	membersChanged = "members changed"
 )
@@ -64,7 +65,7 @@ func TestWatchedLinesExist(t *testing.T) {
 			}
 		}
 	}
-	for _, line := range append([]string{equivocation, levelRaised, membersChanged}, divergence...) {
+	for _, line := range append([]string{equivocation, epochBegun, levelRaised, membersChanged}, divergence...) {
 		if !strings.Contains(source.String(), `"`+line) {
 			t.Errorf("no node logs %q", line)
 		}
@@ -86,6 +87,12 @@ func (n *nodeLog) Write(p []byte) (int, error) {
 		_, field, _ := strings.Cut(line, " member=")
 		if member, err := strconv.Atoi(field); err != nil || !l.mayFork(member) {
 			l.errorf("%s has logged: %s", n.host, line)
+		}
+	}
+	if _, fields, _ := strings.Cut(line, " epoch="); strings.Contains(line, epochBegun) {
+		number, start, _ := strings.Cut(fields, " ")
+		if first, _ := l.epochs.LoadOrStore(number, start); first != start || start == "" {
+			l.errorf("%s begins epoch %s at %s, another node at %s", n.host, number, start, first)
 		}
 	}
 	return len(p), nil

@@ -2,7 +2,9 @@ package lives
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
 	"runtime"
 	"slices"
 	"time"
@@ -33,7 +35,7 @@ func (s *storm) restartAll(hosts []*host, faults int) {
 			h.start()
 		})
 	}
-	s.mayForget, s.moments = 0, []string{"starting node", "starting again", "epoch begun"}
+	s.mayForget, s.moments = 0, []string{"starting node", "starting again", epochBegun}
 	s.addFaults(faults, hosts)
 	s.running.Wait()
 }
@@ -69,6 +71,9 @@ func (s *storm) restoreCopies() {
 		h.takeCopy()
 		s.sleep(between(s.rng, 0, pick(s.rng, 0, time.Second, 2*time.Second)))
 	}
+	if len(away) > 0 && s.rng.IntN(4) > 0 {
+		s.awaitCheckpoint(away[0]) // so that it cannot get back to the state of the copies
+	}
 	s.logf("%v are restored from copies; without one: %v, away: %v", copied, lost, away)
 	s.kill(hosts...)
 	s.clients.stop()
@@ -89,6 +94,22 @@ func (s *storm) restoreCopies() {
 	if runtime.GOOS == "linux" && copied[0].epoch() == before { // on other systems, a node cannot tell that its directory is a copy
 		s.fatalf("the members go on in epoch %d, although they may have lost events that they signed in it", before)
 	}
+}
+
+// awaitCheckpoint waits until a node has probably written another checkpoint.
+func (s *storm) awaitCheckpoint(h *host) {
+	const every, margin = 32, 4 // rounds
+	var target uint64
+	s.await("a checkpoint is written", readyWithin, func() error {
+		st, err := h.status()
+		if err != nil {
+			return err
+		}
+		if target = cmp.Or(target, (st.Node.Round/every+1)*every+margin); st.Node.Round < target {
+			return fmt.Errorf("%s is at round %d", h, st.Node.Round)
+		}
+		return nil
+	})
 }
 
 // goOnWithout is the operators' word that these members shall not wait for the others.

@@ -326,6 +326,9 @@ func (s *storm) idle() {
 	case lot < 210:
 		lasts = between(s.rng, time.Hour, 2*time.Hour)
 	}
+	if lasts > 0 {
+		c.removeBridge()
+	}
 	s.logf("idle for %v", lasts)
 	s.sleep(lasts)
 	s.awaitReady()
