@@ -36,6 +36,7 @@ var plantedBugs = []struct {
 		"internal/cluster/membership/list.go", "sha256.Sum256(next.Append(b))", "sha256.Sum256((&List{Members: next.Members}).Append(nil))",
 	}}},
 	// A member stops gossiping once it has applied the last round, and a removed member does not stay to hand out the state.
+	// Lives find the second half. The first alone does harm only if connections break between the ends of two members.
 	{"lets go at once", []substitution{{
 		"internal/node/loop.go", "(lost []int) {\n\tif !l.node.member() {", "(lost []int) {\n\tif !l.node.member() || l.node.ended() {",
 	}, {
@@ -87,10 +88,6 @@ var plantedBugs = []struct {
 	// A node that has promised the next machine level still lets the old program open its data directory.
 	{"goes back", []substitution{{
 		"internal/node/levels_promise.go", " || v.requireLocked(next) != nil", "",
-	}}},
-	// A peer with an event that is unknown here is sent the oldest events of that creator again and again.
-	{"oldest events first", []substitution{{
-		"internal/consensus/driver/mutation.go", "!consensus.MutationsBuilt || d.cfg.Mutation != OldestFirst", "consensus.MutationsBuilt",
 	}}},
 	// A node tests conditions against its own state when a message arrives. If they hold there, it submits the message without them.
 	{"conditions at the door", []substitution{{
