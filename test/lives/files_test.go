@@ -1,9 +1,11 @@
 package lives
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/store"
 )
@@ -74,7 +76,8 @@ func (s *storm) watchHandOver(leaving *host, next []*host) {
 // watchRise checks that the old program can no longer open any member's data when the first node rises above its level. The storm's
 // faults must have been drawn.
 func (s *storm) watchRise(old uint64) {
-	s.afterLogged(levelRaised, func() {
+	line := fmt.Sprint(levelRaised, `" target=foxmq::node level=`, level.Highest) // a wiped node also logs the earlier rise again
+	s.afterLogged(line, func() {
 		for _, h := range s.present() {
 			if store.CheckVersion(h.dataDir(), old) == nil && !slices.Contains(s.forgetful, h) {
 				s.errorf("the machine level has risen, but a program of level %d can still open the data of %s", old, h)
