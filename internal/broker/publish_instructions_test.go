@@ -93,9 +93,24 @@ func TestConditions(t *testing.T) {
 
 func TestInstructionsThatDoNotParseAreRefused(t *testing.T) {
 	bad := [][]string{
-		{"if="}, {"if=Absent"}, {"if=absent "}, {"if=absent a/#"}, {"if=-1"}, {"if=1."}, {"if=1.2.3"}, {"if=claim"}, {"if=claim 1"}, {"if=claim x y"},
-		{"if=absent $SYS/x"}, {"if=absent $foxmq/holder/x"}, {"if=absent $to/x"}, slices.Repeat([]string{"if=absent"}, 17),
-		{"once="}, {"once=" + strings.Repeat("x", 65)}, {"once=a", "once=b"}, {"reply=yes"},
+		{"if="},
+		{"if=Absent"},
+		{"if=absent "},
+		{"if=absent a/#"},
+		{"if=-1"},
+		{"if=1."},
+		{"if=1.2.3"},
+		{"if=claim"},
+		{"if=claim 1"},
+		{"if=claim x y"},
+		{"if=absent $SYS/x"},
+		{"if=absent $foxmq/holder/x"},
+		{"if=absent $to/x"},
+		slices.Repeat([]string{"if=absent"}, 17),
+		{"once="},
+		{"once=" + strings.Repeat("x", 65)},
+		{"once=a", "once=b"},
+		{"reply=yes"},
 	}
 	playAgreement(t, broker.Config{}, func(k *kit) {
 		p := k.join("p", mqtt.V5)
@@ -329,8 +344,10 @@ func TestHooksSeeTheTopicsOfConditions(t *testing.T) {
 	playAgreement(t, broker.Config{Hooks: hooks}, func(k *kit) {
 		p := k.join("p", mqtt.V5)
 		for _, step := range [][3]string{
-			{"$foxmq/first/k", "once=a", "PUBACK #1 foxmq-index=3"}, {"other", "if=3 k", "PUBACK #1 foxmq-index=4"},
-			{"other", "if=absent secret", "PUBACK #1 87…"}, {"$foxmq/first/fleeting", "once=b", "PUBACK #1 83 a condition without…"},
+			{"$foxmq/first/k", "once=a", "PUBACK #1 foxmq-index=3"},
+			{"other", "if=3 k", "PUBACK #1 foxmq-index=4"},
+			{"other", "if=absent secret", "PUBACK #1 87…"},
+			{"$foxmq/first/fleeting", "once=b", "PUBACK #1 83 a condition without…"},
 		} {
 			p.store(step[0], "v", 1, step[1])
 			p.getsUntimed(step[2])

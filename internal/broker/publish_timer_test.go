@@ -101,9 +101,22 @@ func TestTimersThatDoNotParseAreRefused(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {
 		p := k.join("p", mqtt.V5)
 		for _, properties := range [][]string{
-			{"delay="}, {"delay=90"}, {"delay=-1s"}, {"delay=soon"}, {"delay=100000h"}, {"delay=1s", "delay=1s"}, {"delay=0s", "at=2000-01-01T00:00:00Z"},
-			{"at=2000-01-01"}, {"at=9999-01-01T00:00:00Z"}, {"timer=x"}, {"delay=1s", "timer="}, {"delay=1s", "timer=" + strings.Repeat("x", 257)},
-			{"delay=1s", "timer=x", "timer=y"}, {"cancel="}, {"cancel=x", "delay=1s"}, {"cancel=x", "timer=x"},
+			{"delay="},
+			{"delay=90"},
+			{"delay=-1s"},
+			{"delay=soon"},
+			{"delay=100000h"},
+			{"delay=1s", "delay=1s"},
+			{"delay=0s", "at=2000-01-01T00:00:00Z"},
+			{"at=2000-01-01"},
+			{"at=9999-01-01T00:00:00Z"},
+			{"timer=x"},
+			{"delay=1s", "timer="},
+			{"delay=1s", "timer=" + strings.Repeat("x", 257)},
+			{"delay=1s", "timer=x", "timer=y"},
+			{"cancel="},
+			{"cancel=x", "delay=1s"},
+			{"cancel=x", "timer=x"},
 		} {
 			p.instruct("k", "v", 1, properties...)
 			p.getsUntimed("PUBACK #1 83 …")

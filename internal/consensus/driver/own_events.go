@@ -52,7 +52,7 @@ func (d *Driver) detectLostEvents(events []*event.Event) {
 	}
 }
 
-// Hold(true) stops the node from creating events; Hold(false) lets it create them again from the next Tick on. All other work continues.
+// Hold with true stops the node from creating events; with false it creates them again from the next Tick on. All other work continues.
 func (d *Driver) Hold(held bool) {
 	if held != d.held {
 		d.held, d.boot.due = held, d.time
