@@ -151,7 +151,7 @@ func follow(t *testing.T, chapter string, c *cluster.Cluster, node int) {
 			continue
 		}
 		commands++
-		out, err := foxmq(t, c, node, strings.Fields(command)...)
+		out, err := runAt(t, c, node, exec.Command("bash", "-o", "pipefail", "-c", `"$0" `+command, cluster.Binary(t)))
 		if err != nil {
 			t.Fatalf("node %d: foxmq %s%v\n%s", node, command, err, out)
 		}
@@ -165,7 +165,12 @@ func follow(t *testing.T, chapter string, c *cluster.Cluster, node int) {
 // foxmq runs a command on the machine of a node.
 func foxmq(t *testing.T, c *cluster.Cluster, node int, args ...string) (out string, err error) {
 	t.Helper()
-	cmd := exec.Command(cluster.Binary(t), args...)
+	return runAt(t, c, node, exec.Command(cluster.Binary(t), args...))
+}
+
+// runAt runs a program on the machine of a node.
+func runAt(t *testing.T, c *cluster.Cluster, node int, cmd *exec.Cmd) (out string, err error) {
+	t.Helper()
 	cmd.Dir = workplace(t, c, node)
 	cmd.Env = append(os.Environ(), "FOXMQ_ADMIN_ADDR="+c.Nodes[node].Admin, "FOXMQ_DATA_DIR="+c.DataDir(node),
 		"FOXMQ_SECRET_KEY_FILE="+fmt.Sprintf("foxmq.d/key_%d.pem", node))

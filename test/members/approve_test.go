@@ -39,7 +39,7 @@ func TestWhatAChangeWaitsFor(t *testing.T) {
 	})
 	c.WaitReason(4, "newcomer")
 	learner := c.Nodes[4]
-	for path, text := range map[string]string{"/v1/nodes": "this node is no member", "/v1/graph": "creator", "/v1/members": "proposals"} {
+	for path, text := range map[string]string{"/v1/nodes": "this node is not a member", "/v1/graph": "creator", "/v1/members": "proposals"} {
 		learner.Await(path, func() bool {
 			_, answer := learner.Request(learner.Token(), http.MethodGet, path, nil)
 			return strings.Contains(string(answer), text)
