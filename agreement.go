@@ -112,9 +112,7 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 		if err != nil {
 			return Place{}, err
 		}
-		m, unchanged := r.Message, IfUnchanged("", r.Place)
-		// Below machine level 7, instructions were stored like other properties. Published again, they would be followed in this client's name.
-		m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return replica.IsInstruction(p.Name) })
+		m, unchanged := withoutInstructions(r.Message), IfUnchanged("", r.Place)
 		if err := change(&m); err != nil {
 			return Place{}, err
 		}
@@ -185,3 +183,10 @@ func (c *Claim) IfHeld() Condition {
 
 // Release ends the claim's context, and passes the name to the next in line. It may be called more than once.
 func (c *Claim) Release() { c.release() }
+
+// withoutInstructions removes properties such as foxmq-delay from a stored message. Earlier releases stored them like any others, and the
+// cluster would follow them if the message were published again.
+func withoutInstructions(m Message) Message {
+	m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return replica.IsInstruction(p.Name) })
+	return m
+}

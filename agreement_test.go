@@ -99,18 +99,10 @@ func TestUpdateReturnsWhatItCannotRetry(t *testing.T) {
 }
 
 func TestUpdateDropsStoredInstructions(t *testing.T) {
-	var held foxmq.Options
-	old, ctx := foxmqtest.Start(t, 1, func(o *foxmq.Options) { held, o.HoldLevel = *o, true }), kit.Context(t)
 	kept := foxmq.Property{Name: "unit", Value: "m"}
-	stored := []foxmq.Property{{Name: "foxmq-delay", Value: "1h"}, kept, {Name: "foxmq-if", Value: "absent"}}
-	must(old.Client(0).Publish(ctx, foxmq.Message{Topic: "a", Payload: []byte("1"), QoS: 1, Retain: true, Properties: stored}))
-	old.Stop(0)
-
-	c := foxmqtest.Start(t, 1, func(o *foxmq.Options) { *o, o.LevelDelay = held, time.Second }).Client(0)
-	kit.Await(t, "machine level 7", func() bool { _, err := c.Get(ctx, "a"); return err == nil })
-	must(c.Update(ctx, "a", increment))
-	if r := must(c.Get(ctx, "a")); string(r.Payload) != "2" || len(r.Properties) != 1 || r.Properties[0] != kept {
-		t.Errorf("got %+v", r)
+	stored := foxmq.Message{Properties: []foxmq.Property{{Name: "foxmq-delay", Value: "1h"}, kept, {Name: "foxmq-if", Value: "absent"}}}
+	if got := foxmq.WithoutInstructions(stored).Properties; len(got) != 1 || got[0] != kept {
+		t.Errorf("got %+v", got)
 	}
 }
 

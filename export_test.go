@@ -15,3 +15,6 @@ func (s *Server) HoldApplier(release <-chan struct{}) {
 
 // DialAs connects a client from NewClient with a server.
 var DialAs = (*Server).dial
+
+// WithoutInstructions is tested by itself, since only an earlier release can store such a message.
+var WithoutInstructions = withoutInstructions

@@ -61,7 +61,7 @@ func TestNamedPropertiesThatNoPacketCanHave(t *testing.T) {
 		"publish topic-alias 65536":                        "to 65535",
 		"publish topic-alias 0":                            "topic alias",
 		"publish response-topic a/#":                       "response topic",
-		"subscribe subscription-identifier 0":              "is 0",
+		"subscribe subscription-identifier 0":              "forbidden value 0",
 		"publish content-type \xff":                        "not UTF-8",
 		"will content-type " + strings.Repeat("x", 70_000): "longer than",
 	} {

@@ -97,7 +97,7 @@ func TestAChangeOfMembersIsShown(t *testing.T) {
 	h := New(&fakeAPI{serve: func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(list) }}, &Sessions{})
 	cookie, _ := logIn(h, "token", "/")
 	page := send(h, cookie, http.MethodGet, "/members").Body.String()
-	for _, text := range []string{"as list 7", "this list yet: 5.", "has members 0, 2.", "Approved by 0, 3; it takes 3.", "catching up: 2."} {
+	for _, text := range []string{"as list 7", "this list yet: 5.", "has members 0, 2.", "Approved by 0, 3; 3 approvals are needed.", "catching up: 2."} {
 		if !strings.Contains(page, text) {
 			t.Errorf("the page does not say %q", text)
 		}

@@ -200,7 +200,7 @@ func TestMistakesInTheFile(t *testing.T) {
 		"source = [{ type = 'http' }]\n":                                          ":1: write [[source]] above",
 		"source = 1\n":                                                            ":1: write [[source]] above",
 		"[[source]]\ntype = 'http'\n":                                             ":1: source: url: want an address such as",
-		"[[source]]\ntype = 'http'\nurl = 'http://a:b@c'\n":                       ":3: source: url: an address has no password",
+		"[[source]]\ntype = 'http'\nurl = 'http://a:b@c'\n":                       ":3: source: url: the address must not contain a password",
 		"[[source]]\ntype = 'http'\nurl = 'http://c/${user}'\n":                   ":3: source: url: the address must not contain placeholders",
 		head + "colour = 'red'\n":                                                 `:6: unknown key "source.colour"`,
 		head + "default = 'maybe'\n":                                              `:6: source: default: want "allow" or "deny"`,
