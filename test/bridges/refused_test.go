@@ -93,7 +93,7 @@ func TestRefusedMessagesAreSentAgainAsTheyWere(t *testing.T) {
 	c.Disconnect()
 	refused := hook.take(t, 3)
 	s.refusals(3)
-	s.await("hook", "the last reason", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 3 })
+	s.await("hook", "the last reason", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 3 && b.LastRefusal != "" })
 	s.run("hook: last set aside: ", "list")
 	s.run(`out/a                refused: HTTP 400 Bad Request: "about first"`, "refused", "list", "hook")
 
