@@ -98,7 +98,7 @@ lives: ## whole servers in virtual time for MINUTES; ARGS='-storm members' choos
 	$(GO) test ./test/lives -run '^TestLives$$' -count=1 -v -timeout 0 -seed $(SEED) -minutes $(MINUTES) $(ARGS)
 
 lives-bugs: ## lives from SEED on must find each planted bug within 10 minutes; BUG=keeps chooses by name
-	$(GO) test ./test/lives -run '^TestBugsAreFound$$/$(BUG)' -count=1 -v -timeout 0 -bugs -seed $(SEED) $(ARGS)
+	$(GO) test ./test/lives -run '^TestBugsAreFound$$/($(BUG))' -count=1 -v -timeout 0 -bugs -seed $(SEED) $(ARGS)
 
 LIVES ?= 100
 restores: ## all nodes lost and restored from copies of different times, LIVES times
