@@ -130,7 +130,7 @@ func (a *agent) publish(draft Op) *Op {
 	p := &mqtt.Publish{Topic: a.Root + "/" + op.Key, Payload: []byte(op.Value), QoS: 1, PacketID: 1, Retain: true, Forward: f.Append(nil)}
 	for again := true; again; again = a.rng.IntN(4) > 0 && a.connect() && a.now()-op.Call < time.Minute {
 		ack, ok := a.ask(p, answerWithin).(*mqtt.Puback)
-		if ok && a.rng.IntN(40) > 0 && (!ack.Code.Failed() || ack.Code == mqtt.ImplementationSpecificError) { // some answers are ignored
+		if ok && a.rng.IntN(40) > 0 && ordered(ack.Code) { // some answers are ignored
 			op.Failed, op.Version, op.Return = ack.Code.Failed(), version(ack.UserProperties), a.now()
 			break
 		}

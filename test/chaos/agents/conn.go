@@ -34,6 +34,7 @@ type agent struct {
 	latest            map[string]Op // by key
 	notice            struct{ Token uint64 }
 	believed, release *Op // the grant that the agent believes in, and the release that may not have happened yet
+	takenOver         *Op // the release that happens at the latest when this connection's CONNECT is ordered
 }
 
 // connect connects to some node, unless the agent is connected. It returns false if the group has been stopped.
@@ -47,8 +48,8 @@ func (a *agent) connect() bool {
 		if ack, ok := a.ask(p, never).(*mqtt.Connack); !ok || ack.Code.Failed() {
 			a.drop()
 			pace.Sleep(a.ctx, 100*time.Millisecond)
-		} else if a.heard = a.pinged; a.release != nil { // the takeover has ended the claim
-			a.release.Return, a.release = a.now(), nil
+		} else {
+			a.heard, a.takenOver = a.pinged, a.release
 		}
 	}
 	return a.ctx.Err() == nil
@@ -76,6 +77,11 @@ func (a *agent) ask(p mqtt.Packet, within time.Duration) (answer mqtt.Packet) {
 	}
 	if answer = a.listen(a.now() + within); answer == nil {
 		a.drop()
+	}
+	// Only an ordered answer shows that the CONNECT is ordered, since a node without a quorum sends CONNACK before that.
+	ack, isAck := answer.(*mqtt.Puback)
+	if _, isNotice := answer.(*mqtt.Publish); a.takenOver != nil && (isNotice || isAck && ordered(ack.Code)) {
+		a.takenOver.Return, a.takenOver, a.release = a.now(), nil, nil
 	}
 	return answer
 }
@@ -130,4 +136,9 @@ func version(properties mqtt.UserProperties) string {
 		return at.String()
 	}
 	return absent
+}
+
+// ordered reports whether a PUBACK with this code tells the outcome of an ordered message.
+func ordered(code mqtt.ReasonCode) bool {
+	return !code.Failed() || code == mqtt.ImplementationSpecificError
 }
