@@ -64,7 +64,7 @@ func TestRandomFaults(t *testing.T) {
 // judgeAgents fails the test if the agents' history shows a broken promise, and then saves the history in dir.
 func judgeAgents(t *testing.T, h *agents.History, dir string) {
 	t.Helper()
-	faults, kinds := h.Check(0), map[string]int{}
+	faults, kinds := h.Check(0, 0), map[string]int{}
 	for _, ops := range h.Ops {
 		for _, op := range ops {
 			kinds[op.Kind]++

@@ -77,11 +77,21 @@ func (c *clients) judgeAgents() {
 		l.token = max(l.token, op.Token)
 	}
 	l.logf("the agents of %s have done %d operations", c.name, len(ops))
-	if faults := h.Check(floor); len(faults) > 0 {
+	if faults := h.Check(floor, l.clockSkew()); len(faults) > 0 {
 		text, err := json.Marshal(h)
 		l.check(err)
 		l.check(os.WriteFile(filepath.Join(l.dir, c.name+"-agents.json"), text, 0o600))
 		l.describe()
 		l.fatalf("%s, agents:\n%s", c.name, strings.Join(faults, "\n"))
 	}
+}
+
+// clockSkew returns how far the machines' clocks differ, but at most a second: a larger jump of consensus time counts as a stall, and
+// does not shorten a delay.
+func (l *life) clockSkew() time.Duration {
+	var skews []int64
+	for _, h := range l.hosts {
+		skews = append(skews, h.skew.Load())
+	}
+	return min(time.Duration(slices.Max(skews)-slices.Min(skews)), time.Second)
 }

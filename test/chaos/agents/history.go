@@ -38,8 +38,9 @@ type History struct {
 	Faults []string         // broken promises
 }
 
-// Check adds to Faults what the operations show, and returns them. All tokens must exceed floor.
-func (h *History) Check(floor uint64) []string {
+// Check adds to Faults what the operations show, and returns them. All tokens must exceed floor. Skew is how far the nodes' clocks differ:
+// a delay is measured in consensus time, which may follow the slowest clock when the timer is set, and the fastest when it is due.
+func (h *History) Check(floor uint64, skew time.Duration) []string {
 	for key, ops := range h.Ops {
 		var holder Op
 		calls := []porcupine.Operation{{Input: &Op{Kind: end}, Call: int64(never - 1), Return: int64(never - 1)}}
@@ -51,7 +52,7 @@ func (h *History) Check(floor uint64) []string {
 				holder = *op
 			case delivered && op.Failed:
 				h.Faults = append(h.Faults, fmt.Sprintf("refused but published: %+v", *op))
-			case delivered && op.Kind == timer && seen.Return < op.Call+op.Delay:
+			case delivered && op.Kind == timer && seen.Return+skew < op.Call+op.Delay:
 				h.Faults = append(h.Faults, fmt.Sprintf("fired early, at %v: %+v", seen.Return, *op))
 			case delivered && (op.Kind == timer || op.Return == never): // the delivery tells the outcome
 				op.Version, op.Return = seen.Version, seen.Return

@@ -45,10 +45,20 @@ func TestCheck(t *testing.T) {
 			if test.seen != "" {
 				h.Seen = map[string]Op{test.seen: {Version: "7", Return: 5}}
 			}
-			got := strings.Join(h.Check(4), "\n")
+			got := strings.Join(h.Check(4, 0), "\n")
 			if !strings.HasPrefix(got, test.want) || strings.Contains(got, "\n") || test.want == "" && got != "" {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})
+	}
+}
+
+func TestATimerMayBeEarlyByNoMoreThanTheClocksDiffer(t *testing.T) {
+	for skew, faults := range map[time.Duration]int{13: 1, 14: 0} {
+		set := &Op{Kind: timer, Value: "a", Call: 1, Return: 2, Delay: 100}
+		h := History{Ops: map[string][]*Op{"key": {set}}, Seen: map[string]Op{"a": {Version: "7", Return: 87}}}
+		if got := h.Check(0, skew); len(got) != faults {
+			t.Errorf("14 ns early, with clocks %v apart: %q", skew, got)
+		}
 	}
 }
