@@ -23,7 +23,7 @@ func newUser() *cobra.Command {
 }
 
 func newUserAdd() *cobra.Command {
-	var path, mode, hash string
+	var path, mode string
 	var secrets secretFlags
 	cmd := &cobra.Command{
 		Use:   "add [USERNAME] [PASSWORD]",
@@ -68,10 +68,9 @@ users are skipped. A secret cannot be shown again later.`,
 	cmd.Flags().StringVarP(&path, "output-file", "O", "foxmq.d/users.toml", "`file` to write to")
 	cmd.Flags().StringVarP(&mode, "write-mode", "m", "append",
 		"`mode`: append to the file, or truncate it and so drop all other users")
-	hashFlag(cmd, &hash)
-	secrets.addGenerate(cmd)
+	secrets.bind(cmd)
 	cmd.Flags().StringVar(&secrets.namesFile, "names-file", "", "`file` with a user name on each line, or - for standard input; each gets a generated secret")
-	return orCluster(cmd, secrets.orOnCluster(&hash, addClusterUser(&hash)), "output-file", "write-mode")
+	return orCluster(cmd, secrets.onCluster(users.CheckNewName, addClusterUser), "output-file", "write-mode")
 }
 
 func newUserGenerate() *cobra.Command {
@@ -82,7 +81,12 @@ func newUserGenerate() *cobra.Command {
 terminal, reads it from the first line.`,
 		Args: arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name, password, err := credentials(newConsole(cmd), args, users.CheckNewName)
+			console := newConsole(cmd)
+			name, err := console.name(args, users.CheckNewName)
+			if err != nil {
+				return err
+			}
+			password, err := console.password(args)
 			if err != nil {
 				return err
 			}
@@ -117,7 +121,7 @@ const maxAnswer = 65535 + len("\r\n")
 // console prompts on a terminal. Without a terminal it reads lines from standard input.
 type console struct {
 	lines  *bufio.Reader
-	out    io.Writer              // receives the prompts, and a generated password
+	out    io.Writer              // receives prompts, warnings and a generated password
 	secret func() ([]byte, error) // reads a line without echo; nil if there is no terminal
 }
 
@@ -129,14 +133,7 @@ func newConsole(cmd *cobra.Command) *console {
 	return c
 }
 
-// credentials returns the user name and the password from args, and prompts for those that are missing.
-func credentials(c *console, args []string, check func(name string) error) (name, password string, err error) {
-	if name, err = c.name(args, check); err == nil {
-		password, err = c.passwordFor(args)
-	}
-	return name, password, err
-}
-
+// name returns the user name from args, or prompts for it.
 func (c *console) name(args []string, check func(name string) error) (name string, err error) {
 	if len(args) > 0 {
 		name = args[0]
@@ -147,13 +144,6 @@ func (c *console) name(args []string, check func(name string) error) (name strin
 		return "", &usageError{err}
 	}
 	return name, nil
-}
-
-func (c *console) passwordFor(args []string) (string, error) {
-	if len(args) > 1 {
-		return args[1], nil
-	}
-	return c.password()
 }
 
 func (c *console) username() (string, error) {
@@ -187,8 +177,11 @@ func (c *console) readError(what string, err error) error {
 		"use a terminal (docker run -it, kubectl exec -it), pipe the %s in (docker run -i), or give it as an argument", what)
 }
 
-// password prompts for a password twice. After an empty answer it generates a password and prints it.
-func (c *console) password() (string, error) {
+// password returns the password from args, or prompts for it twice. After an empty answer it generates a password and prints it.
+func (c *console) password(args []string) (string, error) {
+	if len(args) > 1 {
+		return args[1], nil
+	}
 	if c.secret == nil {
 		password, err := c.line("password")
 		if err == nil && password == "" {

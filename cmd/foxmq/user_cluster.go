@@ -44,57 +44,14 @@ func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Co
 	return cmd
 }
 
-// addClusterUser returns the function that runs "user add --cluster". hash points to the value of --hash, which may be "".
-func addClusterUser(hash *string) adminFunc {
-	return func(cmd *cobra.Command, node *adminClient, args []string) error {
-		name, made, err := nameAndHash(cmd, args, *hash, users.CheckNewName)
-		if err != nil {
-			return err
-		}
-		return sendUser(cmd, node, http.MethodPost, usersPath, admin.User{Name: name, Hash: made}, "added")
-	}
+// addClusterUser sends the request of "user add --cluster".
+func addClusterUser(cmd *cobra.Command, node *adminClient, name, hash string) error {
+	return sendUser(cmd, node, http.MethodPost, usersPath, admin.User{Name: name, Hash: hash}, "added")
 }
 
-// changeClusterPassword returns the function that runs "user passwd --cluster".
-func changeClusterPassword(hash *string) adminFunc {
-	return func(cmd *cobra.Command, node *adminClient, args []string) error {
-		name, made, err := nameAndHash(cmd, args, *hash, users.CheckName)
-		if err != nil {
-			return err
-		}
-		return sendUser(cmd, node, http.MethodPatch, userPath(name), map[string]string{"hash": made}, "changed the password of")
-	}
-}
-
-// hashFlag adds --hash, for an operator who has only the hash of a password.
-func hashFlag(cmd *cobra.Command, hash *string) {
-	cmd.Flags().StringVar(hash, "hash", "", "with --cluster, an existing `HASH` to use instead of a password: bcrypt, PBKDF2 or Mosquitto's format")
-}
-
-// nameAndHash returns the user name from args and a password hash. It returns the argument "hash" if that is not empty. Otherwise it hashes
-// the password from args, or prompts for one.
-func nameAndHash(cmd *cobra.Command, args []string, hash string, check func(string) error) (name, made string, err error) {
-	if hash == "" {
-		name, password, err := credentials(newConsole(cmd), args, check)
-		if err != nil {
-			return "", "", err
-		}
-		return name, users.Hash([]byte(password)), nil
-	}
-	if len(args) != 1 {
-		return "", "", usagef("--hash takes the place of PASSWORD: want a USERNAME only")
-	}
-	if err := check(args[0]); err != nil {
-		return "", "", &usageError{err}
-	}
-	h, err := passwords.Parse(hash)
-	if err != nil {
-		return "", "", fmt.Errorf("--hash: %w", err)
-	}
-	if weak := h.Weakness(); weak != "" {
-		warn(cmd.ErrOrStderr(), "the password can be guessed quickly from this hash: "+weak+". It is replaced at the next login.")
-	}
-	return args[0], hash, nil
+// changeClusterPassword sends the request of "user passwd --cluster".
+func changeClusterPassword(cmd *cobra.Command, node *adminClient, name, hash string) error {
+	return sendUser(cmd, node, http.MethodPatch, userPath(name), map[string]string{"hash": hash}, "changed the password of")
 }
 
 // usersPath is the API route for the users of the cluster.

@@ -61,7 +61,7 @@ connections at once.`,
 }
 
 func newUserPasswd() *cobra.Command {
-	var path, hash string
+	var path string
 	var secrets secretFlags
 	cmd := usersFile(&cobra.Command{
 		Use:   "passwd USERNAME [PASSWORD]",
@@ -91,9 +91,8 @@ then close those connections at once.`,
 			return printSecret(cmd, secret)
 		},
 	}, &path)
-	hashFlag(cmd, &hash)
-	secrets.addGenerate(cmd)
-	return orCluster(cmd, secrets.orOnCluster(&hash, changeClusterPassword(&hash)), "file")
+	secrets.bind(cmd)
+	return orCluster(cmd, secrets.onCluster(users.CheckName, changeClusterPassword), "file")
 }
 
 // hintOnSpelling adds a hint if err means that a user's record uses a TOML syntax that the command cannot edit.

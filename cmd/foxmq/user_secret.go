@@ -18,17 +18,20 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// secretFlags holds the flags that generate secrets instead of taking a password.
+// secretFlags holds the flags that take the place of a password.
 type secretFlags struct {
+	hash      string // for an operator who has only the hash of a password
 	generate  bool
 	namesFile string // the file with the names of the users to add; if empty, an argument names one user
 }
 
-func (f *secretFlags) addGenerate(cmd *cobra.Command) {
+func (f *secretFlags) bind(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.hash, "hash", "", "with --cluster, an existing `HASH` to use instead of a password: bcrypt, PBKDF2 or Mosquitto's format")
 	cmd.Flags().BoolVar(&f.generate, "generate-secret", false, "generate a random password, which nodes can check quickly, and print it once; meant for devices")
 }
 
@@ -41,39 +44,56 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 		return usagef("--generate-secret takes the place of PASSWORD: want a USERNAME only")
 	case (f.generate || f.namesFile != "") && cmd.Flags().Changed("hash"):
 		return usagef("--hash cannot be used with generated secrets")
+	case f.hash != "" && len(args) != 1:
+		return usagef("--hash takes the place of PASSWORD: want a USERNAME only")
 	}
 	return nil
 }
 
-// orOnCluster returns the function that a command runs with --cluster. With --names-file, that function adds many users. Otherwise it calls
-// withHash. With --generate-secret, it stores the hash of a new secret in *hash before that call, and prints the secret after it.
-func (f *secretFlags) orOnCluster(hash *string, withHash adminFunc) adminFunc {
+// onCluster returns the function that a command runs with --cluster. With --names-file, that function adds many users. Otherwise it calls
+// send with the user's name and hash, and then prints the secret if it has generated one.
+func (f *secretFlags) onCluster(checkName func(string) error, send func(cmd *cobra.Command, node *adminClient, name, hash string) error) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
-		switch err := f.check(cmd, args); {
-		case err != nil:
+		if err := f.check(cmd, args); err != nil {
 			return err
-		case f.namesFile != "":
-			return addDevicesToCluster(cmd, node, f.namesFile)
-		case !f.generate:
-			return withHash(cmd, node, args)
 		}
-		var secret string
-		secret, *hash = users.NewSecret()
-		if err := withHash(cmd, node, args); err != nil {
+		if f.namesFile != "" {
+			return addDevicesToCluster(cmd, node, f.namesFile)
+		}
+		console := newConsole(cmd)
+		name, err := console.name(args, checkName)
+		if err != nil {
+			return err
+		}
+		secret, hash, err := f.hashFor(console, args)
+		if err != nil {
+			return err
+		}
+		if err := send(cmd, node, name, hash); err != nil {
 			return err
 		}
 		return printSecret(cmd, secret)
 	}
 }
 
-// hashFor returns the hash of the user's password. With --generate-secret it returns a new secret and its hash instead; the caller prints
-// the secret once the hash is stored.
+// hashFor returns the hash of the user's password, or the value of --hash. With --generate-secret it returns a new secret and its hash
+// instead; the caller prints the secret once the hash is stored.
 func (f *secretFlags) hashFor(c *console, args []string) (secret, hash string, err error) {
 	if f.generate {
 		secret, hash = users.NewSecret()
 		return secret, hash, nil
 	}
-	password, err := c.passwordFor(args)
+	if f.hash != "" {
+		h, err := passwords.Parse(f.hash)
+		if err != nil {
+			return "", "", fmt.Errorf("--hash: %w", err)
+		}
+		if weak := h.Weakness(); weak != "" {
+			warn(c.out, "the password can be guessed quickly from this hash: "+weak+". It is replaced at the next login.")
+		}
+		return "", f.hash, nil
+	}
+	password, err := c.password(args)
 	if err != nil {
 		return "", "", err
 	}
