@@ -57,7 +57,7 @@ func (b *benchmark) clusterTarget(name string, nodes int) bench.Target {
 		}
 		return broker, waitReady(ctx, planned)
 	}
-	return bench.Target{Name: name, Start: startInGroup(start)}
+	return groupTarget(name, start)
 }
 
 // planBenchNodes chooses free ports for the nodes.
@@ -127,7 +127,7 @@ func mosquittoTarget(path string) bench.Target {
 		s.group.Go(process.Wait)
 		return bench.Broker{Addrs: []string{addr}, PIDs: []int{process.Process.Pid}}, waitListening(ctx, addr)
 	}
-	return bench.Target{Name: bench.Reference, Start: startInGroup(start)}
+	return groupTarget(bench.Reference, start)
 }
 
 // waitListening waits until addr accepts connections.
@@ -153,12 +153,10 @@ type processGroup struct {
 	output outputTail
 }
 
-// startInGroup turns a function that starts processes into the Start function of a bench.Target. When the run is over or one process ends,
-// all processes are stopped and their directory is removed.
-func startInGroup(start func(context.Context, *processGroup) (bench.Broker, error)) func(context.Context) (
-	bench.Broker, func() error, error,
-) {
-	return func(ctx context.Context) (bench.Broker, func() error, error) {
+// groupTarget returns a target whose processes the function start starts. When the run is over or one process ends, all processes are
+// stopped and their directory is removed.
+func groupTarget(name string, start func(context.Context, *processGroup) (bench.Broker, error)) bench.Target {
+	return bench.Target{Name: name, Start: func(ctx context.Context) (bench.Broker, func() error, error) {
 		dir, err := os.MkdirTemp("", "foxmq-bench-")
 		if err != nil {
 			return bench.Broker{}, nil, fmt.Errorf("make directory: %w", err)
@@ -180,7 +178,7 @@ func startInGroup(start func(context.Context, *processGroup) (bench.Broker, erro
 			return broker, nil, errors.Join(err, stop())
 		}
 		return broker, stop, nil
-	}
+	}}
 }
 
 // outputTail keeps the end of the processes' output, which is shown if one ends early. The zero value is ready to use.

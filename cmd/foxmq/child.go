@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -40,14 +41,10 @@ func childCommand(ctx context.Context, output io.Writer, exe string, args ...str
 
 // childEnvironment removes the variables that would change a child's settings, except for the log level.
 func childEnvironment(env []string) []string {
-	var kept []string
-	for _, e := range env {
+	return slices.DeleteFunc(env, func(e string) bool {
 		name, _, _ := strings.Cut(e, "=")
-		if name == "FOXMQ_LOG" || name != "SECRET_KEY" && !strings.HasPrefix(name, "FOXMQ_") {
-			kept = append(kept, e)
-		}
-	}
-	return kept
+		return name == "SECRET_KEY" || strings.HasPrefix(name, "FOXMQ_") && name != "FOXMQ_LOG"
+	})
 }
 
 // sharedWriter lets several goroutines write, one at a time.
@@ -73,23 +70,16 @@ type prefixer struct {
 }
 
 func (p *prefixer) Write(b []byte) (int, error) {
-	n := len(b)
-	for len(b) > 0 {
-		end := bytes.IndexByte(b, '\n')
-		part := b
-		if end >= 0 {
-			part = b[:end]
-		}
-		b = b[len(part):]
-		p.line = append(p.line, part...)
-		if end < 0 && len(p.line) < maxLine {
+	for part := range bytes.Lines(b) {
+		text, complete := bytes.CutSuffix(part, []byte{'\n'})
+		p.line = append(p.line, text...)
+		if !complete && len(p.line) < maxLine {
 			break
 		}
-		b = bytes.TrimPrefix(b, []byte{'\n'})
 		if _, err := fmt.Fprintf(p.out, "%s%s\n", p.prefix, p.line); err != nil {
 			return 0, err
 		}
 		p.line = p.line[:0]
 	}
-	return n, nil
+	return len(b), nil
 }

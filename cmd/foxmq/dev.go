@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -160,11 +161,7 @@ func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, node
 		}
 		n.pid = process.Process.Pid
 		group.Go(func() error {
-			err := process.Wait()
-			if err == nil {
-				err = errors.New("exit status 0")
-			}
-			return fmt.Errorf("%s stopped: %w", n.name, err)
+			return fmt.Errorf("%s stopped: %w", n.name, cmp.Or(process.Wait(), errors.New("exit status 0")))
 		})
 	}
 	return nil

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -22,23 +21,20 @@ func newQueue() *cobra.Command {
 
 func newQueueList() *cobra.Command {
 	return newListCommand(&cobra.Command{Use: "list", Short: "List the queues with their members and messages", Args: arguments(0, 0)},
-		"/v1/queues", "show them as JSON, with all settings",
-		func(cmd *cobra.Command, list *admin.QueueList) error {
-			return writeQueues(cmd.OutOrStdout(), list.Queues)
-		})
+		"/v1/queues", "show them as JSON, with all settings", writeQueues)
 }
 
 // writeQueues writes a table of queues. It has the column AT LIMIT only if some queue is set to refuse messages when it is full.
-func writeQueues(w io.Writer, list []admin.Queue) error {
-	someRefuse := slices.ContainsFunc(list, func(q admin.Queue) bool { return q.AtLimit == replica.RefuseNew.String() })
+func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
+	someRefuse := slices.ContainsFunc(list.Queues, func(q admin.Queue) bool { return q.AtLimit == replica.RefuseNew.String() })
 	lastCell := func(atLimit string) string {
 		if someRefuse {
 			return "\t" + atLimit
 		}
 		return ""
 	}
-	t := newTable(w, "NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES"+lastCell("AT LIMIT"))
-	for _, q := range list {
+	t := newTable(cmd.OutOrStdout(), "NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES"+lastCell("AT LIMIT"))
+	for _, q := range list.Queues {
 		expires := "-"
 		if !q.ExpiresAt.IsZero() {
 			expires = q.ExpiresAt.Format(time.RFC3339)

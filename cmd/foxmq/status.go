@@ -83,19 +83,14 @@ func askAll(ctx context.Context, nodes []*adminClient, timeout time.Duration) []
 	defer cancel()
 	answers := make([]answer, len(nodes))
 	admins(nodes).each(func(i int, node *adminClient) error {
-		answers[i] = askStatus(ctx, node)
+		a := &answers[i]
+		a.addr = node.addr
+		if a.body, a.err = node.exchange(ctx, http.MethodGet, "/status", nil); a.err == nil {
+			a.err = json.Unmarshal(a.body, &a.status)
+		}
 		return nil
 	})
 	return answers
-}
-
-func askStatus(ctx context.Context, node *adminClient) answer {
-	a := answer{addr: node.addr}
-	a.body, a.err = node.exchange(ctx, http.MethodGet, "/status", nil)
-	if a.err == nil {
-		a.err = json.Unmarshal(a.body, &a.status)
-	}
-	return a
 }
 
 // failures returns an error that names each node that did not answer.

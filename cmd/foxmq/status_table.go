@@ -17,22 +17,22 @@ import (
 
 // writeTable writes a line for each node that answered, and if verbose, one for each of its peers.
 func writeTable(w io.Writer, answers []answer, verbose bool) error {
-	indexes := map[int]uint64{} // the stream index of each node that answered, by member number
+	var nodes []*status.Status  // of the nodes that answered
+	indexes := map[int]uint64{} // their stream indexes, by member number
 	var highest uint64
 	for _, a := range answers {
 		if a.err == nil {
+			nodes = append(nodes, &a.status)
 			indexes[a.status.Member] = a.status.Node.Index
 			highest = max(highest, a.status.Node.Index)
 		}
 	}
-	if len(indexes) == 0 {
+	if len(nodes) == 0 {
 		return nil
 	}
 	t := newTable(w, "NODE\tVERSION\tSTATE\tROUND\tINDEX\tHASH\tLAG\tQUORUM\tPEERS\tLOG\tDATA\tFREE\tHEAP\tRSS\tLEVEL")
-	for _, a := range answers {
-		if a.err == nil {
-			writeNode(t, &a.status, highest-a.status.Node.Index)
-		}
+	for _, s := range nodes {
+		writeNode(t, s, highest-s.Node.Index)
 	}
 	if err := t.Flush(); err != nil {
 		return err
@@ -40,10 +40,10 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 	if err := writeMembers(w, answers); err != nil {
 		return err
 	}
-	writeAlone(w, answers)
+	writeAlone(w, nodes)
 	writeLists(w, answers)
-	writeLevels(w, answers)
-	writeProblems(w, answers)
+	writeLevels(w, nodes)
+	writeProblems(w, nodes)
 	if verbose && slices.ContainsFunc(answers, func(a answer) bool { return len(a.status.Peers) > 0 }) {
 		fmt.Fprintln(t, "\nNODE\tPEER\tADDR\tCONNECTED\tLAG\tUNANSWERED\tDELAY\tROUND TRIP")
 		for _, a := range answers {
@@ -57,31 +57,25 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 func levelText(is uint64) string { return strconv.FormatUint(max(is, 1), 10) }
 
 // writeAlone writes a line for each node that has no address book.
-func writeAlone(w io.Writer, answers []answer) {
-	for _, a := range answers {
-		if a.err == nil && a.status.Alone {
-			fmt.Fprintf(w, "node %d is %s\n", a.status.Member, status.AloneNote)
+func writeAlone(w io.Writer, nodes []*status.Status) {
+	for _, s := range nodes {
+		if s.Alone {
+			fmt.Fprintf(w, "node %d is %s\n", s.Member, status.AloneNote)
 		}
 	}
 }
 
 // writeLevels prints a line for each node that supports a higher machine level than the cluster has, and says why the cluster waits.
-func writeLevels(w io.Writer, answers []answer) {
-	for _, a := range answers {
-		if s := &a.status.Node.Level; a.err == nil && s.Speaks > s.Level {
-			fmt.Fprintf(w, "node %d: %s\n", a.status.Member, describeLevel(s))
+func writeLevels(w io.Writer, nodes []*status.Status) {
+	for _, s := range nodes {
+		if l := &s.Node.Level; l.Speaks > l.Level {
+			fmt.Fprintf(w, "node %d: %s\n", s.Member, describeLevel(l))
 		}
 	}
 }
 
 // writeProblems writes a line for each problem, the most severe first.
-func writeProblems(w io.Writer, answers []answer) {
-	var nodes []*status.Status
-	for i := range answers {
-		if answers[i].err == nil {
-			nodes = append(nodes, &answers[i].status)
-		}
-	}
+func writeProblems(w io.Writer, nodes []*status.Status) {
 	for _, p := range status.Merge(nodes) {
 		fmt.Fprintf(w, "%s: %s\n", p.Reporters(), strings.TrimSuffix(p.Text+"; "+p.Remedy, "; "))
 	}

@@ -8,7 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/foxmq/foxmq/internal/sim"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -71,38 +74,28 @@ func (s *soak) run(ctx context.Context) error {
 		ctx, stop = context.WithTimeout(ctx, time.Duration(s.minutes*float64(time.Minute)))
 		defer stop()
 	}
-	var workers sync.WaitGroup
-	errs := make(chan error, s.workers)
+	var workers errgroup.Group
 	for range s.workers {
-		workers.Go(func() { errs <- s.work(ctx) })
+		workers.Go(func() error { return s.work(ctx) })
 	}
-	stopped := make(chan struct{})
-	go s.watch(stopped)
-	workers.Wait()
-	close(stopped)
-	for range s.workers {
-		if err := <-errs; err != nil {
-			return err
-		}
+	watching, stopWatching := context.WithCancel(context.Background())
+	go s.watch(watching)
+	err := workers.Wait()
+	stopWatching()
+	if err != nil {
+		return err
 	}
 	return s.conclude()
 }
 
-// watch prints the progress periodically.
-func (s *soak) watch(stopped <-chan struct{}) {
-	tick := time.NewTicker(progressEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-stopped:
-			return
-		case <-tick.C:
-			s.mu.Lock()
-			fmt.Fprintf(s.w, "%v: %d runs, %d failures\n", time.Since(s.start).Round(time.Second), s.jobs,
-				len(s.failures))
-			s.mu.Unlock()
-			s.write()
-		}
+// watch prints the progress periodically, until ctx ends.
+func (s *soak) watch(ctx context.Context) {
+	for pace.Sleep(ctx, progressEvery) {
+		s.mu.Lock()
+		fmt.Fprintf(s.w, "%v: %d runs, %d failures\n", time.Since(s.start).Round(time.Second), s.jobs,
+			len(s.failures))
+		s.mu.Unlock()
+		s.write()
 	}
 }
 
