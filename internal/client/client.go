@@ -170,6 +170,7 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	buffer := readBuffer
 	if told, ok := conn.(resultConn); ok {
 		c.results = &results{onResult: c.countResult}
+		c.results.queue.Keep = o.Inflight
 		told.OnOrdered(c.results.next)
 		told.OnExplained(c.results.explain)
 		buffer = pipeBuffer

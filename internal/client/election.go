@@ -54,7 +54,7 @@ func (e *Election) will() *mqtt.Will {
 
 // hold publishes that this client holds the session. It uses the session's own connection, so the message has no effect if another
 // connection has taken over the session in the meantime.
-func (e *Election) hold(_ context.Context, conn *Client) error {
+func (e *Election) hold(conn *Client) error {
 	e.known = true
 	return conn.Send(&mqtt.Publish{Topic: e.topic, Payload: []byte(sessionHeld + e.holder), QoS: 1, Retain: true}, nil)
 }

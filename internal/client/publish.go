@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Publish publishes and waits until the message is fully acknowledged. At QoS 0 it waits until the message is queued for writing.
@@ -214,9 +215,8 @@ type results struct {
 	onResult func() // called for each result
 
 	mu    sync.Mutex
-	queue []func(Position, error) // guarded by mu
-	done  int                     // the number of entries at the front of queue that have their result; guarded by mu
-	why   mqtt.Ack                // the reason string and user properties for the next result; guarded by mu
+	queue container.FIFO[func(Position, error)] // guarded by mu
+	why   mqtt.Ack                              // the reason string and user properties for the next result; guarded by mu
 }
 
 func (o *results) explain(reason string, properties mqtt.UserProperties) {
@@ -228,24 +228,19 @@ func (o *results) explain(reason string, properties mqtt.UserProperties) {
 func (o *results) push(done func(Position, error)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.done > 1024 && o.done > len(o.queue)/2 {
-		n := copy(o.queue, o.queue[o.done:])
-		clear(o.queue[n:])
-		o.queue, o.done = o.queue[:n], 0
-	}
-	o.queue = append(o.queue, done)
+	o.queue.Push(done)
 }
 
 // next passes a result to the callback of the oldest publish that has none yet.
 func (o *results) next(code mqtt.ReasonCode, index uint64, number uint32, at time.Time) {
 	o.mu.Lock()
-	if o.done == len(o.queue) {
+	if o.queue.Len() == 0 {
 		o.mu.Unlock()
 		return // Abandon has already ended the publish
 	}
-	done, why := o.queue[o.done], o.why
-	o.queue[o.done], o.why = nil, mqtt.Ack{}
-	o.done++
+	done, why := *o.queue.First(), o.why
+	o.queue.Pop()
+	o.why = mqtt.Ack{}
 	o.mu.Unlock()
 	o.onResult()
 	switch {
@@ -266,11 +261,11 @@ func (c *Client) Abandon() {
 	}
 	o := c.results
 	o.mu.Lock()
-	left := o.queue[o.done:]
-	o.queue, o.done = nil, 0
+	left := o.queue
+	o.queue = container.FIFO[func(Position, error)]{}
 	o.mu.Unlock()
-	for _, done := range left {
-		if done != nil {
+	for i := range left.Len() {
+		if done := *left.At(i); done != nil {
 			done(Position{}, ErrClosed)
 		}
 	}

@@ -107,7 +107,6 @@ func (p *Publisher) unsubscribe(s *Subscriber) {
 		_ = c.Unsubscribe(ctx, s.feed.Filters[0].Filter) // if this fails, further messages are ignored
 	}
 	s.end(ErrClosed)
-	close(s.over)
 }
 
 // renew subscribes again to all filters, on a new connection.
@@ -123,7 +122,6 @@ func (l *locals) renew(ctx context.Context, c *Client) error {
 		if _, refused := errors.AsType[*RefusedError](err); refused {
 			if l.remove(s) { // the other subscriptions continue
 				s.end(err)
-				close(s.over)
 			}
 		} else if err != nil {
 			return err
@@ -161,6 +159,5 @@ func (l *locals) end(reason error) {
 	for id, s := range l.all {
 		delete(l.all, id)
 		s.end(reason)
-		close(s.over)
 	}
 }

@@ -20,9 +20,10 @@ func (c *Client) read(r *bufio.Reader) error {
 		if err != nil {
 			return err
 		}
-		c.liveness.begin()
+		c.liveness.packets.Add(1)
+		c.liveness.busy.Store(true)
 		err = c.handle(p)
-		c.liveness.end()
+		c.liveness.busy.Store(false)
 		if err != nil {
 			return err
 		}
@@ -116,13 +117,6 @@ type liveness struct {
 	packets atomic.Uint64 // the number of packets received
 	busy    atomic.Bool   // a packet is being handled, so others may be waiting unread
 }
-
-func (l *liveness) begin() {
-	l.packets.Add(1)
-	l.busy.Store(true)
-}
-
-func (l *liveness) end() { l.busy.Store(false) }
 
 // interval returns the keep-alive interval: the server's if the CONNACK has one, or else the client's. 0 means none.
 func (c *Client) interval() time.Duration {

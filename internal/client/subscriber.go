@@ -93,10 +93,7 @@ func NewSubscriber(link Link, feed Feed) *Subscriber {
 	o := link.Options
 	o.Ping, o.ManualAck, o.ReceiveMaximum, o.Resume = true, true, window, s.persistent && !feed.Fresh
 	o.onMessage = func(c *Client, p *mqtt.Publish) { s.enqueue(ctx, c, p) }
-	go func() {
-		defer close(s.over)
-		s.end(s.run(ctx, &o))
-	}()
+	go func() { s.end(s.run(ctx, &o)) }()
 	return s
 }
 
@@ -155,7 +152,7 @@ func (s *Subscriber) begin(ctx context.Context, c *Client) error {
 		}
 	}
 	if s.feed.Election != nil {
-		if err := s.feed.Election.hold(ctx, c); err != nil {
+		if err := s.feed.Election.hold(c); err != nil {
 			return err
 		}
 	}
@@ -184,6 +181,7 @@ func (s *Subscriber) Err() error {
 	return s.err
 }
 
+// end records why the Subscriber has ended, and wakes those who wait for it. Call it only once.
 func (s *Subscriber) end(reason error) {
 	if errors.Is(reason, context.Canceled) {
 		reason = ErrClosed
@@ -191,6 +189,7 @@ func (s *Subscriber) end(reason error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.err = reason
+	close(s.over)
 }
 
 // Close ends the Subscriber. The server keeps a persistent session.

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -95,7 +94,7 @@ func (r *Report) cells(row *row) []string {
 		duration(func(r *Result) time.Duration { return r.P50 }),
 		duration(func(r *Result) time.Duration { return r.P99 }),
 		duration(func(r *Result) time.Duration { return r.P999 }),
-		orDash(middle((*Result).Cost), 2),
+		orDash(middle((*Result).Cost)),
 		row.remarks(),
 	}
 }
@@ -112,7 +111,7 @@ func (r *Report) ratio(row *row) string {
 			ratios = append(ratios, row.results[i].Rate()/rate)
 		}
 	}
-	return orDash(median(ratios), 2)
+	return orDash(median(ratios))
 }
 
 func (r *row) each(f func(*Result) float64) []float64 {
@@ -138,16 +137,16 @@ func median(values []float64) float64 {
 	if len(values) == 0 {
 		return 0
 	}
-	slices.SortFunc(values, cmp.Compare[float64])
+	slices.Sort(values)
 	return values[len(values)/2]
 }
 
 // orDash formats a number, or returns "-" for 0, which means unknown.
-func orDash(v float64, digits int) string {
+func orDash(v float64) string {
 	if v == 0 {
 		return "-"
 	}
-	return strconv.FormatFloat(v, 'f', digits, 64)
+	return strconv.FormatFloat(v, 'f', 2, 64)
 }
 
 // Thousands formats n with a comma every three digits.

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"context"
 	"fmt"
 	"time"
 )
@@ -45,12 +46,9 @@ func (r *run) collect(result *Result) {
 
 // note returns the text for Result.Note: why the run failed, or else how many messages were lost or repeated.
 func (r *run) note(lost, repeated uint64) string {
-	select {
-	case <-r.failed:
-		return r.failure
-	default:
-	}
 	switch {
+	case r.failed.Err() != nil:
+		return context.Cause(r.failed).Error()
 	case lost > 0:
 		return fmt.Sprintf("%d messages lost", lost)
 	case repeated > 0:

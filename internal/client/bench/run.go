@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -38,16 +39,16 @@ type run struct {
 	group       sync.WaitGroup // waits for the publishers' goroutines
 	active      atomic.Int32   // publishers still running
 
-	failed  chan struct{} // closed by the first call of fail
-	failing sync.Once
-	failure string // set before failed is closed
+	failed context.Context // ends at the first call of fail; its cause is the note
+	abort  context.CancelCauseFunc
 }
 
 func newRun(w Workload, b Broker, c Config) *run {
+	failed, abort := context.WithCancelCause(context.Background())
 	return &run{
 		workload: w, broker: b, config: c,
 		started: time.Now(),
-		stop:    make(chan struct{}), failed: make(chan struct{}),
+		stop:    make(chan struct{}), failed: failed, abort: abort,
 	}
 }
 
@@ -55,12 +56,7 @@ func newRun(w Workload, b Broker, c Config) *run {
 func (r *run) now() int64 { return int64(time.Since(r.started)) }
 
 // fail ends the run, with a note for its result. Only the first call has an effect.
-func (r *run) fail(note string) {
-	r.failing.Do(func() {
-		r.failure = note
-		close(r.failed)
-	})
-}
+func (r *run) fail(note string) { r.abort(errors.New(note)) }
 
 // measure runs the workload. An error means that there is no result: the clients could not connect, or ctx has ended.
 func (r *run) measure(ctx context.Context) (Result, error) {
@@ -214,7 +210,7 @@ func (r *run) watch(ctx context.Context, d time.Duration, done func() bool) bool
 		select {
 		case <-ctx.Done():
 			return false
-		case <-r.failed:
+		case <-r.failed.Done():
 			return false
 		case <-end:
 			return true

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/lestrrat-go/strftime"
+
+	"github.com/foxmq/foxmq/internal/client"
 )
 
 // Format is a parsed output format, as for the option -F of mosquitto_sub: %t stands for the topic, @H for the hour, \n for a newline.
@@ -182,10 +184,8 @@ func (m *Message) position(verb byte) []byte {
 		return []byte{'-'}
 	case verb == 'T':
 		return m.Time.UTC().AppendFormat(nil, "2006-01-02T15:04:05.000000000Z")
-	case m.Within > 0:
-		return fmt.Appendf(nil, "%d.%d", m.Index, m.Within)
 	}
-	return strconv.AppendUint(nil, m.Index, 10)
+	return []byte(client.Position{Index: m.Index, Number: uint32(m.Within)}.String())
 }
 
 // sender returns the publisher's user for %u, or its client id for %c. A name is quoted if it could be mistaken for other fields or lines.
