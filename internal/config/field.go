@@ -45,7 +45,7 @@ func (f *field) parse(s string) (any, error) {
 	case bool:
 		return parseBool(s)
 	case time.Duration:
-		return parseTime(s, f.bound("from", parseDuration), f.bound("to", parseDuration))
+		return ParseTime(s, time.Duration(f.bound("from", parseDuration)), time.Duration(f.bound("to", parseDuration)))
 	case int:
 		if f.Type() == "bytes" {
 			return parseBytes(s, f.bound("from", ParseSize), f.bound("to", ParseSize))

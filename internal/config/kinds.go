@@ -170,10 +170,8 @@ func parseToken(s string) (any, error) {
 	if len(s) < minToken || len(s) > maxToken {
 		return "", errNoToken
 	}
-	for _, c := range []byte(s) {
-		if c <= ' ' || c > '~' {
-			return "", errors.New("want a token of ASCII characters without spaces, on one line")
-		}
+	if strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return "", errors.New("want a token of ASCII characters without spaces, on one line")
 	}
 	return s, nil
 }

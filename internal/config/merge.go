@@ -62,15 +62,11 @@ func MergeEnv(flags *pflag.FlagSet, getenv func(string) string) error {
 // set sets a flag; its error says what is wrong with the value without repeating it, and without the flag's name.
 func set(flags *pflag.FlagSet, name, value string) error {
 	err := flags.Set(name, value)
-	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		return cause(invalid)
-	}
-	return err
-}
-
-// cause returns the reason why a flag's value is invalid. The pflag library checks booleans itself, so its message is replaced here.
-func cause(invalid *pflag.InvalidValueError) error {
-	if invalid.GetFlag().Value.Type() == "bool" {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	switch {
+	case !ok:
+		return err
+	case invalid.GetFlag().Value.Type() == "bool": // pflag checks booleans itself, so its message is replaced
 		return errors.New("want true or false")
 	}
 	return invalid.Unwrap()
@@ -135,11 +131,8 @@ func Lookup(getenv func(string) string, dir, flag string) string {
 	}
 	path := filepath.Join(dir, SettingsFile)
 	data, err := files.ReadText(path)
-	if err != nil {
-		return ""
-	}
 	var settings map[string]any
-	if tomlfile.Decode(path, data, &settings) != nil {
+	if err != nil || tomlfile.Decode(path, data, &settings) != nil {
 		return ""
 	}
 	set, _ := settings[flag].(string)

@@ -77,20 +77,14 @@ func formatSize(n int) string {
 
 const day = 24 * time.Hour
 
-// parseTime reads a duration, plain (seconds) or with units: 90, 90s, 1m30s, 7d.
-func parseTime(s string, least, most int64) (int64, error) {
-	d, err := parseDuration(s)
+// ParseTime reads a duration, plain (seconds) or with units: 90, 90s, 1m30s, 7d. It also checks its bounds.
+func ParseTime(s string, least, most time.Duration) (time.Duration, error) {
+	ns, err := parseDuration(s)
+	d := time.Duration(ns)
 	if err != nil || d < least || d > most {
-		return 0, fmt.Errorf("want a time from %s to %s, such as 90, 90s or 7d",
-			formatDuration(time.Duration(least)), formatDuration(time.Duration(most)))
+		return 0, fmt.Errorf("want a time from %s to %s, such as 90, 90s or 7d", formatDuration(least), formatDuration(most))
 	}
 	return d, nil
-}
-
-// ParseTime reads a duration such as 90, 90s or 7d, and checks its bounds.
-func ParseTime(s string, least, most time.Duration) (time.Duration, error) {
-	d, err := parseTime(s, int64(least), int64(most))
-	return time.Duration(d), err
 }
 
 func parseDuration(s string) (int64, error) {
