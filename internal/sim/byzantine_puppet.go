@@ -117,9 +117,7 @@ func (p *puppet) invent() *event.Event {
 		e.Parents = append(e.Parents, self.AsParent())
 	}
 	e.Parents = append(e.Parents, p.otherParents()...)
-	for i := range e.Parents {
-		e.BirthRound = max(e.BirthRound, e.Parents[i].BirthRound)
-	}
+	e.BirthRound = max(e.BirthRound, lowestBirth(e))
 	switch {
 	case w.chance(0.03):
 		e.BirthRound += uint64(w.rng.IntN(20))

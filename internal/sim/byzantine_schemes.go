@@ -198,9 +198,20 @@ func (signer) show(l *liar, e *event.Event, to int) *event.Event {
 	return &other
 }
 
+// forgedOnly withholds the events that the liar's driver has created. Schemes that replace those events embed it.
+type forgedOnly struct{ open }
+
+// show implements scheme.
+func (forgedOnly) show(l *liar, e *event.Event, _ int) *event.Event {
+	if e.Creator == l.index && !l.forged[e.ID()] {
+		return nil
+	}
+	return e
+}
+
 // rewriter never sends its driver's own events. Instead it sends a modified version of each, on a separate chain.
 type rewriter struct {
-	open
+	forgedOnly
 	alter func(l *liar, e, f *event.Event) // changes f, the replacement of the driver's event e
 	last  *event.Event                     // the last event of the chain that it sends
 }
@@ -217,14 +228,6 @@ func (m *rewriter) made(l *liar, e *event.Event) {
 	m.last = f
 	l.adopt(f)
 	l.tellAll(everyone, f)
-}
-
-// show implements scheme.
-func (m *rewriter) show(l *liar, e *event.Event, _ int) *event.Event {
-	if e.Creator == l.index && !l.forged[e.ID()] {
-		return nil
-	}
-	return e
 }
 
 // fabricate falsifies a claim about a parent, in a way that still lets every node insert the event.
@@ -352,7 +355,7 @@ func fromFuture(l *liar, f *event.Event) { f.BirthRound += 1 + l.w.rng.Uint64N(1
 // The first member creates an event about once a round, the second one half as often. So when a pair of events arrives, the first member's
 // previous event is already ordered at some nodes and not at others, while the second member's previous event is ordered at all of them.
 type colluder struct {
-	open
+	forgedOnly
 	ends  [2]*event.Event // the last events of the two chains
 	next  int64           // when to create the next events
 	count int
@@ -379,12 +382,4 @@ func (c *colluder) made(l *liar, e *event.Event) {
 	}
 	l.adopt(pair...)
 	l.tellAll(everyone, pair...)
-}
-
-// show implements scheme.
-func (c *colluder) show(l *liar, e *event.Event, _ int) *event.Event {
-	if e.Creator == l.index && !l.forged[e.ID()] {
-		return nil
-	}
-	return e
 }

@@ -25,7 +25,7 @@ type checker struct {
 	common        state                   // the state after applying all decided rounds
 	shadow        shadow
 	snapshotVotes map[uint64]*snapshotVotes // by round
-	rng           *rand.Rand                // chooses the snapshots from which extra engines start for comparison; see shadow
+	rng           *rand.Rand                // decides when a shadow starts; separate from the world's, so that shadows do not change a run
 	latency       []time.Duration
 	longest       time.Duration     // longest time between the first decisions of two consecutive rounds, while clients submit
 	at            int64             // when the last round was first decided
@@ -60,7 +60,7 @@ func newChecker(w *World) *checker {
 	return &checker{
 		w:             w,
 		common:        newState(w.sc.Members),
-		rng:           newShadowRand(w.sc.Seed),
+		rng:           rand.New(rand.NewPCG(w.sc.Seed, 5)),
 		events:        make(map[event.ID]*eventInfo),
 		chains:        make([][]event.ID, w.sc.Members),
 		strong:        make(map[witnessKey]event.ID),

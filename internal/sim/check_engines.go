@@ -252,7 +252,3 @@ func equalRounds(a, b consensus.Round) bool {
 	return extended(event.ID{}, &a) == extended(event.ID{}, &b) &&
 		slices.EqualFunc(a.Stale, b.Stale, func(x, y *event.Event) bool { return x.ID() == y.ID() })
 }
-
-// newShadowRand returns the random generator that decides when a shadow is started. It is separate from the world's, so that a run is the
-// same without shadows.
-func newShadowRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 5)) }

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"math/rand/v2"
-
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/sim/picture"
@@ -52,21 +50,18 @@ func (h *host) reportSnapshot(round uint64) {
 // commitLater schedules the remaining steps of a checkpoint. After an error the checkpoint is abandoned, and the next one is
 // made when it is due.
 func (h *host) commitLater(steps []func() error) {
-	life := h.life
-	h.w.after(h.w.checkpointRand.Int64N(2*h.w.sc.Delay), func() {
-		h.whenAwake(func() {
-			if h.life != life || h.crashPoint() {
-				return
-			}
-			err := steps[0]()
-			switch {
-			case h.crashedInIO():
-			case err != nil || len(steps) == 1:
-				h.committed(err)
-			default:
-				h.commitLater(steps[1:])
-			}
-		})
+	h.later(h.w.checkpointRand.Int64N(2*h.w.sc.Delay), func() {
+		if h.crashPoint() {
+			return
+		}
+		err := steps[0]()
+		switch {
+		case h.crashedInIO():
+		case err != nil || len(steps) == 1:
+			h.committed(err)
+		default:
+			h.commitLater(steps[1:])
+		}
 	})
 }
 
@@ -78,10 +73,6 @@ func (h *host) committed(err error) {
 	}
 	h.crashPoint()
 }
-
-// newCheckpointRand returns the random generator that decides when checkpoints are committed. It is separate from the world's, so that
-// a run without crashes is the same with and without checkpoints.
-func newCheckpointRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 6)) }
 
 // snapshotVotes holds the votes of correct nodes on the snapshot of a round.
 type snapshotVotes struct {

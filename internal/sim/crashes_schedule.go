@@ -99,13 +99,12 @@ func (h *host) damageDisk(fate Fate) {
 // returnAfter restarts a crashed node after the given time, in ns.
 func (h *host) returnAfter(ns int64) {
 	h.returns = true
-	life := h.life
-	h.w.after(ns, func() {
-		if h.crashed && h.life == life {
+	h.w.after(ns, h.unlessCrashed(func() {
+		if h.crashed {
 			h.returns = false
 			h.restart()
 		}
-	})
+	}))
 }
 
 // blackout crashes all nodes at the same time, if all are up. They restart one by one.
@@ -171,18 +170,14 @@ func (h *host) fetchCheckpoint() {
 		return
 	}
 	h.fetching = true
-	life := h.life
-	w.after(w.between(2*w.sc.Delay, 20*w.sc.Delay), func() {
-		if h.life != life {
-			return
-		}
+	w.after(w.between(2*w.sc.Delay, 20*w.sc.Delay), h.unlessCrashed(func() {
 		h.fetching = false
 		if giver := w.checkpointSource(h); giver != nil && h.lost() {
 			h.adopt(giver)
 		} else {
 			h.fetchCheckpoint()
 		}
-	})
+	}))
 }
 
 // Pauses has the parameters of paused processes, as after SIGSTOP or on an overloaded machine. Every PauseGap ns, a random correct node is

@@ -81,33 +81,21 @@ func (h *host) flushLater() {
 		return
 	}
 	h.flushing = true
-	life := h.life
-	h.w.after(flushGap, func() {
-		h.whenAwake(func() {
-			if h.life != life {
-				return
-			}
-			h.flushing = false
-			if err := h.disk.flush(); !h.crashedInIO() && err != nil {
-				h.flushLater()
-			}
-		})
+	h.later(flushGap, func() {
+		h.flushing = false
+		if err := h.disk.flush(); !h.crashedInIO() && err != nil {
+			h.flushLater()
+		}
 	})
 }
 
 // retryLater retries a failed write after a pause. The node ignores all messages in the meantime.
 func (h *host) retryLater() {
-	life := h.life
-	h.w.after(retryGap, func() {
-		h.whenAwake(func() {
-			if h.life != life {
-				return
-			}
-			h.stuck = false
-			if h.handleReady(); h.up() {
-				h.reconnect()
-			}
-		})
+	h.later(retryGap, func() {
+		h.stuck = false
+		if h.handleReady(); h.up() {
+			h.reconnect()
+		}
 	})
 }
 

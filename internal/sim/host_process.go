@@ -28,6 +28,22 @@ func (h *host) dies() bool {
 	return w.points == w.sc.KillAt || w.sc.Kill > 0 && w.chance(w.sc.Kill) && w.mayCrash()
 }
 
+// unlessCrashed returns a function that calls do, unless the process that runs now has crashed by then.
+func (h *host) unlessCrashed(do func()) func() {
+	life := h.life
+	return func() {
+		if h.life == life {
+			do()
+		}
+	}
+}
+
+// later schedules work of the process that runs now. A pause delays the work, and a crash cancels it.
+func (h *host) later(ns int64, do func()) {
+	do = h.unlessCrashed(do)
+	h.w.after(ns, func() { h.whenAwake(do) })
+}
+
 // write appends the driver's new events to the log before the node acts on them. It returns false if the process crashes or the write
 // fails. After a failed write, the node does nothing until a retry succeeds.
 func (h *host) write(events []*event.Event) bool {
@@ -77,13 +93,10 @@ func (h *host) applyLater() {
 	if len(h.backlog) == 0 {
 		return
 	}
-	life := h.life
-	h.w.after(h.w.between(0, h.w.sc.Apply), func() {
-		if h.life == life {
-			h.apply()
-			h.applyLater()
-		}
-	})
+	h.w.after(h.w.between(0, h.w.sc.Apply), h.unlessCrashed(func() {
+		h.apply()
+		h.applyLater()
+	}))
 }
 
 // apply applies the next decided round.

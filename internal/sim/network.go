@@ -160,9 +160,7 @@ func (n *network) storm() {
 	if !w.ended {
 		w.after(w.between(3*w.sc.Delay, 20*w.sc.Delay), n.storm)
 	} else {
-		for i := range n.lag {
-			clear(n.lag[i])
-		}
+		n.balance()
 	}
 }
 

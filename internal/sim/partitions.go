@@ -15,11 +15,6 @@ const (
 	Chain                // the members form a random line, and each reaches only its neighbours
 )
 
-// String implements fmt.Stringer.
-func (c Cuts) String() string {
-	return [...]string{"any", "two sides", "halves", "one alone", "one way", "one deaf", "one mute", "chain"}[c]
-}
-
 // scheduleNetworkFaults schedules changing link delays (Network.Storm, Network.Stalemate) and partitions.
 func (w *World) scheduleNetworkFaults() {
 	if w.sc.Storm {
@@ -104,7 +99,5 @@ func (w *World) heal() {
 	for i := range w.net.cut {
 		clear(w.net.cut[i])
 	}
-	w.eachHost(func(h *host) {
-		h.connectAll()
-	})
+	w.eachHost((*host).connectAll)
 }

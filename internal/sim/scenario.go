@@ -210,15 +210,10 @@ func Parse(line string) (Scenario, error) {
 
 // fields calls f with every field, which f can set, and its name in lower case.
 func (s *Scenario) fields(f func(name string, v reflect.Value)) {
-	var walk func(v reflect.Value)
-	walk = func(v reflect.Value) {
-		for i := range v.NumField() {
-			if field := v.Type().Field(i); field.Anonymous {
-				walk(v.Field(i))
-			} else {
-				f(strings.ToLower(field.Name), v.Field(i))
-			}
+	v := reflect.ValueOf(s).Elem()
+	for _, field := range reflect.VisibleFields(v.Type()) {
+		if !field.Anonymous {
+			f(strings.ToLower(field.Name), v.FieldByIndex(field.Index))
 		}
 	}
-	walk(reflect.ValueOf(s).Elem())
 }

@@ -130,14 +130,11 @@ func (s *Scenario) valid() bool { return s.faulty() <= faults(s.Members) }
 // Resized returns the scenario with another number of members. It reduces the number of faulty ones if necessary.
 func (s Scenario) Resized(members int) Scenario {
 	s.Members = members
-	s.fields(func(name string, v reflect.Value) {
-		switch name {
-		case "twins", "puppets", "schemers", "stopped", "dead":
-			if over := s.faulty() - faults(members); over > 0 {
-				v.SetInt(max(0, v.Int()-int64(over)))
-			}
+	for _, count := range []*int{&s.Stopped, &s.Dead, &s.Twins, &s.Puppets, &s.Schemers} {
+		if over := s.faulty() - faults(members); over > 0 {
+			*count = max(0, *count-over)
 		}
-	})
+	}
 	return s
 }
 

@@ -57,7 +57,7 @@ type World struct {
 	check   *checker
 
 	rng            *rand.Rand
-	checkpointRand *rand.Rand // decides when checkpoints are committed
+	checkpointRand *rand.Rand // decides when checkpoints are committed; separate, so that they do not change a run without crashes
 	now            int64      // virtual time in ns since 1970
 	actions        container.Heap[action]
 	counter        uint64 // actions scheduled so far
@@ -98,7 +98,7 @@ func New(sc Scenario) *World {
 	w := &World{
 		sc:             sc,
 		rng:            rand.New(rand.NewPCG(sc.Seed, 1)),
-		checkpointRand: newCheckpointRand(sc.Seed),
+		checkpointRand: rand.New(rand.NewPCG(sc.Seed, 6)),
 		now:            startTime,
 		trace:          sha256.New(),
 		elections:      make(elections),
