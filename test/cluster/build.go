@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // daemon is the package that the tests run.
@@ -84,9 +86,7 @@ func touchSources() error {
 func Binary(t testing.TB) string {
 	t.Helper()
 	bin, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	return bin
 }
 

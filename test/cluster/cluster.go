@@ -99,9 +99,7 @@ func (c *Cluster) makeDir() {
 		return
 	}
 	dir, err := os.MkdirTemp("", "foxmq-chaos-")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 	c.dir = dir
 	c.t.Cleanup(func() {
 		if c.t.Failed() || os.Getenv("FOXMQ_KEEP") != "" {
@@ -217,9 +215,7 @@ func (c *Cluster) addDoors(node *Node, i int) {
 func (n *Node) Trust() *tls.Config {
 	n.t.Helper()
 	certificate, err := os.ReadFile(n.Certificate)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	kit.Must(n.t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certificate)
 	return &tls.Config{RootCAs: roots, ServerName: "localhost"}
@@ -229,8 +225,6 @@ func (n *Node) Trust() *tls.Config {
 func (c *Cluster) writeFiles() {
 	c.t.Helper()
 	for name, text := range c.config.Files {
-		if err := os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600); err != nil {
-			c.t.Fatal(err)
-		}
+		kit.Must(c.t, os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600))
 	}
 }

@@ -73,9 +73,7 @@ func (c *Cluster) Wipe(i int) {
 		c.t.Fatal(err)
 	}
 	for _, e := range entries {
-		if err := os.RemoveAll(filepath.Join(c.DataDir(i), e.Name())); err != nil {
-			c.t.Fatal(err)
-		}
+		kit.Must(c.t, os.RemoveAll(filepath.Join(c.DataDir(i), e.Name())))
 	}
 }
 
@@ -83,9 +81,7 @@ func (c *Cluster) Wipe(i int) {
 func (c *Cluster) Backup(i int) (restore func()) {
 	c.t.Helper()
 	copied, err := os.MkdirTemp(c.dir, "backup"+strconv.Itoa(i)+"-")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 	c.copy(copied, c.DataDir(i))
 	return func() {
 		c.t.Helper()
@@ -104,9 +100,7 @@ func (c *Cluster) copy(to, from string) {
 	for errors.Is(err, fs.ErrNotExist) {
 		err = errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from)))
 	}
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 }
 
 const (
@@ -123,13 +117,9 @@ func (c *Cluster) Flood(node int) {
 	p, payload := kit.Dial(c.t, c.Nodes[node].MQTT, client.Options{Inflight: 8}), make([]byte, 1<<20)
 	defer p.Disconnect()
 	for range floodMiB {
-		if err := p.PublishAsync("flood", payload, 1, nil); err != nil {
-			c.t.Fatal(err)
-		}
+		kit.Must(c.t, p.PublishAsync("flood", payload, 1, nil))
 	}
-	if err := p.Flush(kit.Context(c.t)); err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, p.Flush(kit.Context(c.t)))
 	for target := c.round(node) + ancientRounds; c.round(node) < target; {
 		kit.Publish(c.t, p, "flood", "", 1, false)
 	}
@@ -138,8 +128,6 @@ func (c *Cluster) Flood(node int) {
 func (c *Cluster) round(node int) uint64 {
 	c.t.Helper()
 	s, err := c.Status(node)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 	return s.Node.Round
 }

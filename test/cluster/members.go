@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Present returns the indexes in Nodes of the nodes that are members or are joining. An index is also the node's member number.
@@ -46,9 +47,7 @@ func (c *Cluster) Members(at []int, args ...string) (string, error) {
 func (c *Cluster) Propose(at []int, args ...string) (book string) {
 	c.t.Helper()
 	dir, err := os.MkdirTemp(c.dir, "list-")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, err)
 	out, err := c.Members(at, append(args, "--output-dir", dir)...)
 	if err != nil && !strings.Contains(out, "but it may be later") { // a node that is catching up after a hang answers this
 		c.t.Fatalf("foxmq members %v: %v\n%s", args, err, out)

@@ -57,9 +57,7 @@ func newNetwork(t testing.TB, n int, seed uint64) *Network {
 	t.Cleanup(w.close)
 	for i := range n {
 		conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, err)
 		_ = conn.SetReadBuffer(4 << 20) // as much as the system allows
 		w.public = append(w.public, conn)
 		links := make([]link, n)

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -85,15 +84,11 @@ func (n *Node) Start(flags ...string) {
 		n.earlier = len(n.Log())
 	}
 	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	kit.Must(n.t, err)
 	defer log.Close()
 	cmd := exec.Command(n.program.path(n.t), slices.Concat(n.args, n.program.Flags, flags)...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, dieWithParent()
-	if err := cmd.Start(); err != nil {
-		n.t.Fatal(err)
-	}
+	kit.Must(n.t, cmd.Start())
 	done := make(chan struct{})
 	n.cmd, n.done = cmd, done
 	go func() {
@@ -105,9 +100,7 @@ func (n *Node) Start(flags ...string) {
 // End sends a signal, waits until the node is gone, and returns its exit code.
 func (n *Node) End(s os.Signal) int {
 	n.t.Helper()
-	if err := n.cmd.Process.Signal(s); err != nil {
-		n.t.Fatal(err)
-	}
+	kit.Must(n.t, n.cmd.Process.Signal(s))
 	return n.WaitEnd()
 }
 
@@ -157,13 +150,7 @@ const getTimeout = 2 * time.Second
 
 // Get asks the admin listener for a page.
 func (n *Node) Get(path string) (code int, body []byte, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), getTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Admin+path, http.NoBody)
-	if err != nil {
-		return 0, nil, err
-	}
-	res, err := http.DefaultClient.Do(req)
+	res, err := (&http.Client{Timeout: getTimeout}).Get("http://" + n.Admin + path)
 	if err != nil {
 		return 0, nil, fmt.Errorf("node at %s: %w", n.MQTT, err)
 	}
@@ -198,9 +185,7 @@ func (n *Node) Log() []string {
 		return nil
 	}
 	b, err := os.ReadFile(n.log)
-	if err != nil {
-		n.t.Fatal(err)
-	}
+	kit.Must(n.t, err)
 	return strings.Split(strings.TrimRight(string(b), "\n"), "\n")
 }
 

@@ -2,7 +2,11 @@
 
 package cluster
 
-import "syscall"
+import (
+	"syscall"
+
+	"github.com/foxmq/foxmq/test/kit"
+)
 
 // Pause freezes the node's process, like a machine that hangs.
 func (c *Cluster) Pause(i int) { c.signal(i, syscall.SIGSTOP) }
@@ -12,7 +16,5 @@ func (c *Cluster) Resume(i int) { c.signal(i, syscall.SIGCONT) }
 
 func (c *Cluster) signal(i int, s syscall.Signal) {
 	c.t.Helper()
-	if err := c.Nodes[i].cmd.Process.Signal(s); err != nil {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, c.Nodes[i].cmd.Process.Signal(s))
 }

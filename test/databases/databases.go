@@ -16,7 +16,7 @@ func PostgreSQL(t testing.TB) *Server {
 	t.Helper()
 	s, initdb := newServer(t, "/usr/lib/postgresql/*/bin/initdb")
 	data, passwords := filepath.Join(s.dir, "data"), filepath.Join(s.dir, "password")
-	s.must(os.WriteFile(passwords, []byte("secret"), 0o600))
+	kit.Must(s.t, os.WriteFile(passwords, []byte("secret"), 0o600))
 	if os.Getuid() == 0 { // PostgreSQL refuses to run as root
 		s.prepare("chown", "-R", "postgres:postgres", s.dir)
 		s.as = []string{"--reuid=postgres", "--regid=postgres", "--clear-groups"}

@@ -2,11 +2,6 @@
 package databases
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"encoding/pem"
 	"net"
 	"os"
 	"os/exec"
@@ -15,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -38,9 +32,7 @@ type Server struct {
 func newServer(t testing.TB, program string) (*Server, string) {
 	t.Helper()
 	found, err := filepath.Glob(program)
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	if len(found) == 0 {
 		if os.Getenv("CI") != "" {
 			t.Fatalf("%s is not installed", program)
@@ -48,25 +40,11 @@ func newServer(t testing.TB, program string) (*Server, string) {
 		t.Skipf("%s is not installed", program)
 	}
 	dir, err := os.MkdirTemp("", "foxmq-database-") // t.TempDir is not readable by other users
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &Server{Addr: kit.FreeAddr(t, "tcp"), CAFile: filepath.Join(dir, "certificate"), t: t, dir: dir}
-	s.certify()
+	kit.WriteCertificate(t, s.CAFile, s.keyFile())
 	return s, found[len(found)-1]
-}
-
-func (s *Server) certify() {
-	s.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	s.must(err)
-	certificate, err := tlsutil.SelfSigned(key, []string{"127.0.0.1"})
-	s.must(err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	s.must(err)
-	s.must(os.WriteFile(s.CAFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), 0o600))
-	s.must(os.WriteFile(s.keyFile(), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
 }
 
 func (s *Server) keyFile() string { return filepath.Join(s.dir, "key") }
@@ -75,11 +53,11 @@ func (s *Server) keyFile() string { return filepath.Join(s.dir, "key") }
 func (s *Server) Start() {
 	s.t.Helper()
 	log, err := os.Create(filepath.Join(s.dir, "log"))
-	s.must(err)
+	kit.Must(s.t, err)
 	defer log.Close()
 	cmd := s.program(s.command)
 	cmd.Stdout, cmd.Stderr = log, log
-	s.must(cmd.Start())
+	kit.Must(s.t, cmd.Start())
 	s.process = cmd.Process
 	if !kit.Comes(kit.Patience, s.answers) {
 		text, _ := os.ReadFile(log.Name())
@@ -139,12 +117,5 @@ func (s *Server) prepare(command ...string) {
 	s.t.Helper()
 	if out, err := s.program(command).CombinedOutput(); err != nil {
 		s.t.Fatalf("%s: %v\n%s", command, err, out)
-	}
-}
-
-func (s *Server) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
 	}
 }

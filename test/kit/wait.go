@@ -11,6 +11,14 @@ import (
 // Patience is how long tests wait for something that must happen. It is long because the machine may be busy; it does not measure speed.
 const Patience = 60 * time.Second
 
+// Must fails the test if err is not nil.
+func Must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Await waits until holds() returns true, and fails the test if that takes longer than Patience.
 func Await(t testing.TB, what string, holds func() bool) {
 	t.Helper()

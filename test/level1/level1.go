@@ -5,8 +5,10 @@
 package level1
 
 import (
+	"bytes"
 	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"flag"
 	"os"
 	"os/exec"
@@ -58,21 +60,12 @@ func checkProgram(t *testing.T) {
 
 func write(t *testing.T, file string, v any) {
 	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+	var b bytes.Buffer
+	packed, _ := gzip.NewWriterLevel(&b, gzip.BestCompression)
+	if err := errors.Join(json.NewEncoder(packed).Encode(v), packed.Close(), os.MkdirAll(filepath.Dir(file), 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	f, err := os.Create(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	packed, _ := gzip.NewWriterLevel(f, gzip.BestCompression)
-	if err := json.NewEncoder(packed).Encode(v); err != nil {
-		t.Fatal(err)
-	}
-	if err := packed.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Close(); err != nil {
+	if err := os.WriteFile(file, b.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -55,7 +55,7 @@ func newBridge(t *testing.T, kind, settings string, in ...string) *bridge {
 
 func (b *bridge) set(settings string) {
 	b.t.Helper()
-	must(b.t, tomlfile.Decode("settings", []byte(strings.ReplaceAll(settings, "; ", "\n")), b.settings))
+	kit.Must(b.t, tomlfile.Decode("settings", []byte(strings.ReplaceAll(settings, "; ", "\n")), b.settings))
 }
 
 func (b *bridge) from(names ...string) {
@@ -66,7 +66,7 @@ func (b *bridge) from(names ...string) {
 }
 
 func (b *bridge) file(name, text string) {
-	must(b.t, os.WriteFile(filepath.Join(b.Dir, name), []byte(text), 0o600))
+	kit.Must(b.t, os.WriteFile(filepath.Join(b.Dir, name), []byte(text), 0o600))
 }
 
 func (b *bridge) Get() string {
@@ -137,7 +137,7 @@ func (b *bridge) tryDial(lease connector.Lease) (connector.Conn, error) {
 func (b *bridge) dial() connector.Conn {
 	b.t.Helper()
 	conn, err := b.tryDial(always)
-	must(b.t, err)
+	kit.Must(b.t, err)
 	return conn
 }
 
@@ -200,7 +200,7 @@ func trySend(t *testing.T, conn connector.Conn, batch ...connector.Record) (refu
 func send(t *testing.T, conn connector.Conn, batch ...connector.Record) (refused []uint64) {
 	t.Helper()
 	refused, err := trySend(t, conn, batch...)
-	must(t, err)
+	kit.Must(t, err)
 	return refused
 }
 

@@ -87,7 +87,7 @@ func TestNothingLeavesWithoutTheLease(t *testing.T) {
 	each(t, all, func(t *testing.T, s Server, b *bridge) {
 		var expired atomic.Bool
 		conn, err := b.tryDial(func() bool { return !expired.Load() })
-		must(t, err)
+		kit.Must(t, err)
 		send(t, conn, record(1))
 		expired.Store(true)
 		_, err = trySend(t, conn, record(8))
@@ -117,7 +117,7 @@ func TestThePlaceIsCommittedWithTheRecords(t *testing.T) {
 			var left atomic.Int64
 			left.Store(1000)
 			conn, err := b.tryDial(func() bool { return left.Add(-1) >= 0 })
-			must(t, err)
+			kit.Must(t, err)
 			n = int(conn.Committed().Index)
 			left.Store(writes)
 			_, _ = trySend(t, conn, records(n+1, n+10)...)
@@ -174,7 +174,7 @@ func TestCertificates(t *testing.T) {
 		b.set(`cert-file = "cert.pem"; key-file = "key.pem"`)
 		fails(t, b.attempt(), "unknown authority")
 		b.set(`ca-file = "cert.pem"`)
-		must(t, b.attempt())
+		kit.Must(t, b.attempt())
 		arrived(t, s, record(1))
 	})
 }

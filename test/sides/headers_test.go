@@ -82,7 +82,7 @@ func TestHeadersThatAreNoTextAreEncoded(t *testing.T) {
 func TestKafkaKeyThatIsNoText(t *testing.T) {
 	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
 		b.from("in")
-		must(t, s.Client.ProduceSync(kit.Context(t), &kgo.Record{Topic: "in", Key: []byte("a\n"), Value: []byte("1")}).FirstErr())
+		kit.Must(t, s.Client.ProduceSync(kit.Context(t), &kgo.Record{Topic: "in", Key: []byte("a\n"), Value: []byte("1")}).FirstErr())
 		b.receive()
 		equal(t, b.expect("1")[0].Key, "a%0A")
 	})

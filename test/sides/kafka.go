@@ -28,13 +28,13 @@ type KafkaServer struct {
 // Kafka runs a Kafka broker until the test ends.
 func Kafka(t testing.TB, options ...kfake.Opt) *KafkaServer {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	kit.Must(t, err)
 	s := &KafkaServer{Relay: newRelay(t, listener.Addr().String())}
 	front, err := net.ResolveTCPAddr("tcp", s.Addr)
-	must(t, err)
+	kit.Must(t, err)
 	s.Cluster, err = kfake.NewCluster(append(options, kfake.NumBrokers(1), kfake.AllowAutoTopicCreation(), kfake.DefaultNumPartitions(4),
 		kfake.ListenFn(func(string, string) (net.Listener, error) { return advertised{listener, front}, nil }))...)
-	must(t, err)
+	kit.Must(t, err)
 	t.Cleanup(s.Cluster.Close)
 	s.Cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: Refused, Err: kerr.InvalidRecord, Count: -1})
 	s.Client = s.client(kgo.AllowAutoTopicCreation())
@@ -57,7 +57,7 @@ func (a advertised) Addr() net.Addr { return a.addr }
 func (s *KafkaServer) client(options ...kgo.Opt) *kgo.Client {
 	direct := func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", s.Direct) }
 	c, err := kgo.NewClient(append(options, kgo.SeedBrokers(s.Direct), kgo.Dialer(direct), kgo.MetadataMinAge(50*time.Millisecond))...)
-	must(s.t, err)
+	kit.Must(s.t, err)
 	s.t.Cleanup(c.Close)
 	return c
 }
@@ -95,5 +95,5 @@ func (s *KafkaServer) Put(topic string, payloads ...string) {
 	for _, payload := range payloads {
 		records = append(records, &kgo.Record{Topic: topic, Key: []byte("key"), Value: []byte(payload)})
 	}
-	must(s.t, s.Client.ProduceSync(kit.Context(s.t), records...).FirstErr())
+	kit.Must(s.t, s.Client.ProduceSync(kit.Context(s.t), records...).FirstErr())
 }

@@ -31,10 +31,10 @@ func TestKcatAgrees(t *testing.T) {
 			cmd := exec.CommandContext(kit.Context(t), "kcat", append(args, "-q", "-b", s.Addr)...)
 			cmd.Stdin, cmd.Stderr = strings.NewReader(input), t.Output()
 			out, err := cmd.Output()
-			must(t, err)
+			kit.Must(t, err)
 			return string(out)
 		}
-		must(t, s.Cluster.CreateTopic("in", 2, nil))
+		kit.Must(t, s.Cluster.CreateTopic("in", 2, nil))
 		b.from("in")
 		conn, _ := b.receive()
 		batch := records(1, 2)
@@ -51,7 +51,7 @@ func TestKcatAgrees(t *testing.T) {
 
 func TestKafkaSizes(t *testing.T) {
 	each(t, "kafka plain-kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
-		must(t, s.Cluster.CreateTopic("out", 1, map[string]string{"max.message.bytes": "1000"}))
+		kit.Must(t, s.Cluster.CreateTopic("out", 1, map[string]string{"max.message.bytes": "1000"}))
 		b.set(`compression = "none"`)
 		batch := records(1, 30) // too large together
 		batch[10].Payload, batch[11].Payload, batch[12].Target = make([]byte, 2000), make([]byte, 2<<20), "a/b"
@@ -110,7 +110,7 @@ func TestKafkaPassesForbiddenTopics(t *testing.T) {
 	batch := records(1, 4)
 	batch[0].Target, batch[1].Target, batch[2].Target = "readable", "writable", "hidden"
 	outcomes, err := b.dial().Send(kit.Context(t), batch, batch[3].ID)
-	must(t, errors.Join(err, outcomes[3]))
+	kit.Must(t, errors.Join(err, outcomes[3]))
 	for i, want := range []string{"permission Write", "permission Read", "TOPIC_AUTHORIZATION_FAILED"} {
 		fails(t, outcomes[i], want)
 		equal(t, connector.Refused(outcomes[i]), false)
@@ -175,8 +175,8 @@ func TestKafkaBeginsToReportTopicIDs(t *testing.T) {
 						b.note = ""
 					}
 				}
-				must(t, s.Cluster.DeleteTopic("in"))
-				must(t, s.Cluster.CreateTopic("in", 4, nil))
+				kit.Must(t, s.Cluster.DeleteTopic("in"))
+				kit.Must(t, s.Cluster.CreateTopic("in", 4, nil))
 				s.Client = s.client()
 				read()
 				equal(t, b.inbox()[0].Source != b.inbox()[len(steps)].Source, true)
@@ -195,7 +195,7 @@ func TestKafkaSinceInTheFuture(t *testing.T) {
 		kit.Await(t, "a fetch", func() bool { return fetches.Hits() > 1 })
 		s.Put("in", "today")
 		then := &kgo.Record{Topic: "in", Key: []byte("key"), Value: []byte("then"), Timestamp: time.Date(2090, 1, 1, 0, 0, 0, 0, time.UTC)}
-		must(t, s.Client.ProduceSync(kit.Context(t), then).FirstErr())
+		kit.Must(t, s.Client.ProduceSync(kit.Context(t), then).FirstErr())
 		s.Put("in", "after")
 		b.expect("then", "after")
 	})
@@ -203,17 +203,17 @@ func TestKafkaSinceInTheFuture(t *testing.T) {
 
 func TestKafkaTellsOfDeletedRecords(t *testing.T) {
 	each(t, "kafka", func(t *testing.T, s *KafkaServer, b *bridge) {
-		must(t, s.Cluster.CreateTopic("in", 1, nil))
+		kit.Must(t, s.Cluster.CreateTopic("in", 1, nil))
 		b.from("in")
 		told := b.listen()
 		s.Put("in", "old", "a")
-		must(t, s.Cluster.DeleteRecords("in", 0, 1))
+		kit.Must(t, s.Cluster.DeleteRecords("in", 0, 1))
 		_, stop := b.receive()
 		b.expect("a")
 		stop()
 		s.Put("in", "b", "c")
 		s.Put("in", "d")
-		must(t, s.Cluster.DeleteRecords("in", 0, 4))
+		kit.Must(t, s.Cluster.DeleteRecords("in", 0, 4))
 		b.receive()
 		b.expect("a", "d")
 		told.await("losses", "[topic in: 2]")
@@ -273,7 +273,7 @@ func TestLibrdkafkaMock(t *testing.T) {
 			send(t, b.dial(), batch[:2]...)
 			send(t, b.dial(), batch[2])
 			out, err := exec.CommandContext(kit.Context(t), "kcat", "-q", "-b", addr, "-C", "-c", "3", "-t", "out").Output()
-			must(t, err)
+			kit.Must(t, err)
 			equal(t, string(out), "1\n2\n3\n")
 			b.from("out")
 			b.Cluster = "c2"
@@ -292,14 +292,14 @@ func TestLibrdkafkaMock(t *testing.T) {
 func librdkafka(t *testing.T) (addr string) {
 	Need(t, "kcat")
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	must(t, err)
+	kit.Must(t, err)
 	defer log.Close()
 	cmd := exec.Command("kcat", "-P", "-t", "idle", "-b", "", "-X", "test.mock.num.brokers=1") // the mock replaces -b
 	cmd.Stderr = log
 	_, err = cmd.StdinPipe() // it runs until that is closed
-	must(t, err)
+	kit.Must(t, err)
 	err = cmd.Start()
-	must(t, err)
+	kit.Must(t, err)
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	kit.Await(t, "the mock's address", func() bool {
 		text, _ := os.ReadFile(log.Name())
@@ -333,8 +333,8 @@ func TestKafkaTopicCreatedAgain(t *testing.T) {
 		_, stop := b.receive()
 		b.expect("a", "b")
 		stop()
-		must(t, s.Cluster.DeleteTopic("in"))
-		must(t, s.Cluster.CreateTopic("in", 4, nil))
+		kit.Must(t, s.Cluster.DeleteTopic("in"))
+		kit.Must(t, s.Cluster.CreateTopic("in", 4, nil))
 		s.Client = s.client()
 		s.Put("in", "c")
 		b.receive()
@@ -349,7 +349,7 @@ func TestKafkaWithoutTransactions(t *testing.T) {
 	b := newBridge(t, "kafka", fmt.Sprintf("brokers = [%q]", Kafka(t, kfake.MaxVersions(versions)).Addr))
 	fails(t, b.attempt(), "set transactions = false")
 	b.set("transactions = false")
-	must(t, b.attempt())
+	kit.Must(t, b.attempt())
 }
 
 func TestKafkaLogin(t *testing.T) {
@@ -360,20 +360,20 @@ func TestKafkaLogin(t *testing.T) {
 		b.file("p", "wrong")
 		fails(t, b.attempt(), "")
 		b.file("p", "\ufeffright\r\n")
-		must(t, b.attempt())
+		kit.Must(t, b.attempt())
 	}
 }
 
 // BenchmarkKafka commits transactions of 1,000 records. The broker's work is included.
 func BenchmarkKafka(b *testing.B) {
 	dial, err := (&kafka.Settings{Brokers: []string{Kafka(b).Addr}}).Load(connector.Bridge{Out: true})
-	must(b, err)
+	kit.Must(b, err)
 	conn, err := dial(b.Context(), always)
-	must(b, err)
+	kit.Must(b, err)
 	defer conn.Close()
 	batch := records(1, 1000)
 	for b.Loop() {
 		_, err := conn.Send(b.Context(), batch, connector.RecordID{})
-		must(b, err)
+		kit.Must(b, err)
 	}
 }

@@ -37,12 +37,12 @@ func Mosquitto(t testing.TB, lines ...string) *MosquittoServer {
 	dir, addr := t.TempDir(), kit.FreeAddr(t, "tcp")
 	_, port, _ := net.SplitHostPort(addr)
 	config, acl, log := filepath.Join(dir, "config"), filepath.Join(dir, "acl"), filepath.Join(dir, "log")
-	must(t, os.WriteFile(acl, []byte("pattern deny "+Refused+"/#\npattern readwrite #\n"), 0o600))
-	must(t, os.WriteFile(config, append(fmt.Appendf(nil, mosquittoConfig, port, acl, log), strings.Join(lines, "\n")+"\n"...), 0o600))
+	kit.Must(t, os.WriteFile(acl, []byte("pattern deny "+Refused+"/#\npattern readwrite #\n"), 0o600))
+	kit.Must(t, os.WriteFile(config, append(fmt.Appendf(nil, mosquittoConfig, port, acl, log), strings.Join(lines, "\n")+"\n"...), 0o600))
 	run(t, addr, "/usr/sbin/mosquitto", "-c", config)
 	s := &MosquittoServer{Relay: newRelay(t, addr), log: log}
 	s.Client = kit.Dial(t, addr, client.Options{ClientID: "test", KeepAlive: 600, Ping: true, OnMessage: s.arrive})
-	must(t, s.Client.SubscribeWith(kit.Context(t), mqtt.Subscription{Filter: "#", QoS: 1, NoLocal: true}))
+	kit.Must(t, s.Client.SubscribeWith(kit.Context(t), mqtt.Subscription{Filter: "#", QoS: 1, NoLocal: true}))
 	return s
 }
 
@@ -67,7 +67,7 @@ func (s *MosquittoServer) Put(topic string, payloads ...string) {
 // Subscribes returns how often bridges have subscribed to a filter.
 func (s *MosquittoServer) Subscribes(filter string) (n int) {
 	log, err := os.ReadFile(s.log)
-	must(s.t, err)
+	kit.Must(s.t, err)
 	for line := range strings.Lines(string(log)) {
 		if strings.HasSuffix(line, " "+filter+"\n") && !strings.Contains(line, ": test ") {
 			n++

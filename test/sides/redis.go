@@ -30,7 +30,7 @@ func Redis(t testing.TB) *RedisServer {
 	s := &RedisServer{Relay: newRelay(t, addr), last: map[string]string{}}
 	s.Client = redis.NewClient(&redis.Options{Addr: addr, Protocol: 2, ReadTimeout: kit.Patience})
 	t.Cleanup(func() { _ = s.Client.Close() })
-	must(t, s.Client.Set(t.Context(), Refused, "not a stream", 0).Err())
+	kit.Must(t, s.Client.Set(t.Context(), Refused, "not a stream", 0).Err())
 	return s
 }
 
@@ -43,7 +43,7 @@ func (s *RedisServer) Read() []Got {
 	for streams.Next(ctx) {
 		name := streams.Val()
 		entries, err := s.Client.XRange(ctx, name, "("+cmp.Or(s.last[name], "0-0"), "+").Result()
-		must(s.t, err)
+		kit.Must(s.t, err)
 		for _, e := range entries {
 			got := Got{Target: name}
 			got.Topic, _ = e.Values["mqtt-topic"].(string)
@@ -52,7 +52,7 @@ func (s *RedisServer) Read() []Got {
 			s.got, s.last[name] = append(s.got, got), e.ID
 		}
 	}
-	must(s.t, streams.Err())
+	kit.Must(s.t, streams.Err())
 	return slices.Clip(s.got)
 }
 
@@ -63,5 +63,5 @@ func (s *RedisServer) Put(stream string, payloads ...string) {
 		pipe.XAdd(s.t.Context(), &redis.XAddArgs{Stream: stream, Values: []string{"payload", payload}})
 	}
 	_, err := pipe.Exec(s.t.Context())
-	must(s.t, err)
+	kit.Must(s.t, err)
 }

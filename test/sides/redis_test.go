@@ -12,7 +12,7 @@ import (
 func (s *RedisServer) do(command ...any) any {
 	s.t.Helper()
 	reply, err := s.Client.Do(s.t.Context(), command...).Result()
-	must(s.t, err)
+	kit.Must(s.t, err)
 	return reply
 }
 
@@ -62,7 +62,7 @@ func TestRedisStoresThePlacesOfStreamsThatPass(t *testing.T) {
 		batch[2].Target = "other"
 		send(t, conn, record(1))
 		_, err := conn.Send(kit.Context(t), batch, connector.RecordID{})
-		must(t, err)
+		kit.Must(t, err)
 		conn = b.dial()
 		equal(t, conn.Committed(), record(1).ID)
 		equal(t, conn.(connector.PartialCommitter).TargetPositions(), map[string]connector.RecordID{"out": batch[1].ID, "other": batch[2].ID})
@@ -186,10 +186,10 @@ func TestRedisWorkers(t *testing.T) {
 		worker := s.Client.Subscribe(ctx, "mqttd:mcp:requests")
 		defer worker.Close()
 		_, err = worker.Receive(ctx)
-		must(t, err)
+		kit.Must(t, err)
 		send(t, conn, batch...)
 		request, err := worker.ReceiveMessage(ctx)
-		must(t, err)
+		kit.Must(t, err)
 		equal(t, request.Payload, `{"correlation_id":"`+id+`","payload_b64":"Mg==","topic":"out","response_topic":"re"}`)
 		equal(t, s.do("TTL", "mqttd:request:"+id).(int64) > 0, true)
 

@@ -2,21 +2,14 @@ package sides
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"net"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -111,18 +104,6 @@ func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
 
 // Secure makes the relay require TLS and a client certificate. It writes cert.pem and key.pem to dir; relay and bridge both use them.
 func (r *Relay) Secure(dir string) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(r.t, err)
-	certificate, err := tlsutil.SelfSigned(key, []string{"127.0.0.1"})
-	must(r.t, err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	must(r.t, err)
-	for name, block := range map[string]*pem.Block{
-		"cert.pem": {Type: "CERTIFICATE", Bytes: certificate}, "key.pem": {Type: "PRIVATE KEY", Bytes: private},
-	} {
-		must(r.t, os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(block), 0o600))
-	}
-	r.encryption.Store(&tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: key}}, ClientAuth: tls.RequireAnyClientCert,
-	})
+	certificate := kit.WriteCertificate(r.t, filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
+	r.encryption.Store(&tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: tls.RequireAnyClientCert})
 }

@@ -70,17 +70,10 @@ func run(t testing.TB, addr string, command ...string) {
 	t.Helper()
 	Need(t, command[0])
 	cmd := exec.Command("setpriv", append([]string{"--pdeathsig=KILL"}, command...)...)
-	must(t, cmd.Start())
+	kit.Must(t, cmd.Start())
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	kit.Await(t, command[0]+" to listen", func() bool {
 		conn, err := net.Dial("tcp", addr)
 		return err == nil && conn.Close() == nil
 	})
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
@@ -25,7 +26,7 @@ func TestWebhookThatDeniesAllRefusesNothing(t *testing.T) {
 			s.Answer(func(Got) int { requests.Add(1); return status })
 			for range 3 {
 				outcomes, err := conn.Send(t.Context(), batch, connector.RecordID{})
-				must(t, err)
+				kit.Must(t, err)
 				if n := requests.Swap(0); n > 64 || slices.ContainsFunc(outcomes, connector.Finished) {
 					t.Fatalf("status %d: %d requests with the outcomes %v", status, n, outcomes)
 				}
@@ -45,7 +46,7 @@ func TestWebhookFindsWhatIsForbidden(t *testing.T) {
 		})
 		refused := func(batch ...connector.Record) (n int) {
 			outcomes, err := conn.Send(t.Context(), batch, connector.RecordID{})
-			must(t, err)
+			kit.Must(t, err)
 			return len(slices.DeleteFunc(outcomes, func(o error) bool { return !connector.Refused(o) }))
 		}
 		forbidden := records(1, 20)
@@ -76,7 +77,7 @@ func TestWebhookRetryAfter(t *testing.T) {
 		}))
 		t.Cleanup(s.Close)
 		outcomes, err := newBridge(t, "webhook", `url = "`+s.URL+`"; max-requests = 1`).dial().Send(t.Context(), records(1, 7), connector.RecordID{})
-		must(t, err)
+		kit.Must(t, err)
 		wait, waits := errors.AsType[*connector.Wait](outcomes[0])
 		if waits != (want > 0) || waits && (wait.For != want || requests.Load() != 1) {
 			t.Errorf("Retry-After %s: %d requests, and %#v", header, requests.Load(), outcomes[0])

@@ -14,6 +14,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 func TestWebhookRequests(t *testing.T) {
@@ -46,7 +47,7 @@ func TestWebhookRequests(t *testing.T) {
 		send(t, b.dial(), r)
 		header, body := <-headers, <-bodies
 		var got, want any
-		must(t, errors.Join(json.Unmarshal(body, &got), json.Unmarshal([]byte(object), &want)))
+		kit.Must(t, errors.Join(json.Unmarshal(body, &got), json.Unmarshal([]byte(object), &want)))
 		equal(t, got, want)
 		mac := hmac.New(sha256.New, []byte("sesame"))
 		mac.Write(body)
@@ -67,7 +68,7 @@ func TestWebhookStatuses(t *testing.T) {
 				return http.StatusAccepted
 			})
 			outcomes, err := conn.Send(t.Context(), []connector.Record{record(1), record(8)}, connector.RecordID{})
-			must(t, err)
+			kit.Must(t, err)
 			fails(t, outcomes[0], fmt.Sprint("HTTP ", status))
 			equal(t, connector.Refused(outcomes[0]), final)
 			if !final {

@@ -22,15 +22,15 @@ type Subscriber struct {
 	subscribed bool
 	ready      chan struct{} // closed once it has subscribed
 
-	got      []verdict.Delivery // guarded by mu
-	seen     [][]bool           // whether a message has arrived, indexed by publisher and message number; guarded by mu
-	distinct int                // number of messages received, not counting duplicates; guarded by mu
+	got  []verdict.Delivery       // guarded by mu
+	seen map[verdict.Message]bool // the messages that have arrived; guarded by mu
 }
 
 // NewSubscriber returns a subscriber at a QoS of 1 or 2.
 func NewSubscriber(cfg Config, qos byte) *Subscriber {
 	return &Subscriber{
 		roamer: newRoamer(cfg), qos: qos, filter: cfg.Load.Filter(), held: map[uint16]bool{}, ready: make(chan struct{}),
+		seen: map[verdict.Message]bool{},
 	}
 }
 
@@ -130,36 +130,21 @@ func (s *Subscriber) note(p *mqtt.Publish) {
 		s.complain("%s comes as a retained message", m)
 	}
 	s.got = append(s.got, verdict.Delivery{Message: m, QoS: p.QoS, Dup: p.Dup, Conn: int32(len(s.conns) - 1)})
-	s.mark(m)
-}
-
-// mark records that m has arrived, and counts it unless it is a duplicate. The caller holds mu.
-func (s *Subscriber) mark(m verdict.Message) {
-	for len(s.seen) <= int(m.Publisher) {
-		s.seen = append(s.seen, nil)
-	}
-	seen := &s.seen[m.Publisher]
-	for len(*seen) <= int(m.Number) {
-		*seen = append(*seen, false)
-	}
-	if !(*seen)[m.Number] {
-		(*seen)[m.Number] = true
-		s.distinct++
-	}
+	s.seen[m] = true
 }
 
 // Count returns how many messages have arrived, with and without duplicates.
 func (s *Subscriber) Count() (all, distinct int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.got), s.distinct
+	return len(s.got), len(s.seen)
 }
 
 // Has reports whether the subscriber has received m.
 func (s *Subscriber) Has(m verdict.Message) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return int(m.Publisher) < len(s.seen) && int(m.Number) < len(s.seen[m.Publisher]) && s.seen[m.Publisher][m.Number]
+	return s.seen[m]
 }
 
 // History returns what the subscriber has received.

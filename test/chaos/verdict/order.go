@@ -128,11 +128,9 @@ func (h *History) checkGroup(r *Report) {
 			came[d.Message] = true
 		}
 	}
-	for p := range h.Publishers {
-		for n, sent := range h.Publishers[p].Sent {
-			if m := (Message{uint16(p), uint32(n)}); sent.Promised() && !came[m] {
-				r.fault(Lost, "%s at QoS %d was acknowledged, and no member of the group has received it", m, sent.QoS)
-			}
+	for _, m := range h.Promised() {
+		if !came[m] {
+			r.fault(Lost, "%s at QoS %d was acknowledged, and no member of the group has received it", m, h.sent(m).QoS)
 		}
 	}
 }

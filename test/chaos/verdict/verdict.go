@@ -172,20 +172,17 @@ func (h *History) Judge() *Report {
 }
 
 func (h *History) count(r *Report) {
-	for i := range h.Publishers {
-		p := &h.Publishers[i]
-		r.countSent(p)
-		for _, c := range p.Complaints {
-			r.fault(Complaint, "%s: %s", p.Name, c)
-		}
+	for _, p := range h.Publishers {
+		r.countSent(&p)
+		r.complaints(p.Name, p.Complaints)
 	}
-	for i := range h.Subscribers {
-		r.Delivered += len(h.Subscribers[i].Got)
-		r.complaints(&h.Subscribers[i])
+	for _, s := range h.Subscribers {
+		r.Delivered += len(s.Got)
+		r.complaints(s.Name, s.Complaints)
 	}
-	for i := range h.Members {
-		r.Shared += len(h.Members[i].Got)
-		r.complaints(&h.Members[i])
+	for _, s := range h.Members {
+		r.Shared += len(s.Got)
+		r.complaints(s.Name, s.Complaints)
 	}
 }
 
@@ -203,9 +200,9 @@ func (r *Report) countSent(p *Publisher) {
 	r.Refused += fates[Refused]
 }
 
-func (r *Report) complaints(s *Subscriber) {
-	for _, c := range s.Complaints {
-		r.fault(Complaint, "%s: %s", s.Name, c)
+func (r *Report) complaints(client string, all []string) {
+	for _, c := range all {
+		r.fault(Complaint, "%s: %s", client, c)
 	}
 }
 
