@@ -34,6 +34,7 @@ func (i *instance) openAdmin() (*admin.Server, error) {
 		Addr: i.options.AdminAddr, Network: i.machine.Network, Node: i, Logger: i.log.Named("admin"),
 		Status: func() any { return i.status() }, Metrics: status.NewCollector(i.status), Cluster: i.cluster, Members: i.memberList,
 		Settings: &i.server.limits, Offloader: &i.server.offloader, Tracer: i.tracer, Graph: i.node.Graph(), Bridges: i.bridges,
+		Host: i.node, Broker: i.broker, History: i.history, KeepStream: i.historySettings.Keep,
 		Dial:  func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
 		Pages: func(api *admin.Server) http.Handler { return web.New(api, &i.server.sessions) },
 	}

@@ -3,7 +3,7 @@
 // Every request first passes guard.go, which identifies the caller and refuses requests made by other web sites. The request's route
 // (route.go) names the role that the caller needs. Then request.go reads the parameters, and caller.go logs each change with its caller.
 // Each of the other files has the routes of one subject, and Server.mount lists them all. The OpenAPI document is generated from the same
-// routes (openapi.go). Package backend connects the routes to the node.
+// routes (openapi.go). Package backend implements the interfaces for bans, users, members and backups.
 //
 // # Concurrency
 //
@@ -36,6 +36,9 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/drain"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/bridge"
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/trace"
 	"github.com/foxmq/foxmq/internal/trace/graph"
@@ -72,32 +75,30 @@ type Config struct {
 	// Pages returns the handler for all paths outside the API. That handler checks logins itself.
 	Pages func(*Server) http.Handler
 
-	Node      Node                                    // for /readyz
-	Note      func() string                           // returns the second line of the answer to /readyz, or ""
-	Status    func() any                              // value of /status, encoded as JSON
-	Metrics   prometheus.Collector                    // for /metrics, which adds the metrics of the process
-	Bans      Bans                                    // for /v1/bans
-	Bridges   *bridge.Bridges                         // for /v1/bridges
-	Queues    Queues                                  // for /v1/queues
-	Order     Order                                   // for /v1/timers, and /v1/retained with latest
-	Quotas    Quotas                                  // for /v1/quotas
-	Cluster   *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
-	Members   func() MemberList                       // must be set if Cluster is
-	Changes   Changes                                 // for changing the members
-	Settings  Settings                                // for /v1/settings
-	Offloader *drain.Offloader                        // for /v1/drain
-	Files     func() users.Files                      // for /v1/permissions
-	Clients   Clients                                 // for disconnecting clients
-	History   History                                 // for /v1/stream
-	Dial      func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
-	Users     Users                                   // for /v1/users
-	May       May                                     // for /v1/may
-	Level     Level                                   // for /v1/level
-	Found     func() ([]int, error)                   // for POST /v1/found; safe for concurrent use
-	Backup    Backup                                  // for /v1/backup
-	Tracer    *trace.Tracer                           // for /v1/traces
-	Graph     *graph.Recorder                         // must be set if Tracer is
-	Logger    *zap.Logger                             // nil: nothing is logged
+	Node       Node                                    // for /readyz
+	Note       func() string                           // returns the second line of the answer to /readyz, or ""
+	Status     func() any                              // value of /status, encoded as JSON
+	Metrics    prometheus.Collector                    // for /metrics, which adds the metrics of the process
+	Host       *node.Host                              // for queues, quotas, timers and the machine level
+	Broker     *broker.Broker                          // must be set if Host, Cluster or History is
+	Bans       Bans                                    // for /v1/bans
+	Bridges    *bridge.Bridges                         // for /v1/bridges
+	Cluster    *inspect.Cluster                        // for lists of clients, subscriptions, retained messages and nodes
+	Members    func() MemberList                       // must be set if Cluster is
+	Changes    Changes                                 // for changing the members
+	Settings   Settings                                // for /v1/settings
+	Offloader  *drain.Offloader                        // for /v1/drain
+	Files      func() users.Files                      // for /v1/permissions
+	History    *history.Store                          // for /v1/stream
+	KeepStream string                                  // the setting keep-stream, for /v1/stream
+	Dial       func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
+	Users      Users                                   // for /v1/users
+	May        May                                     // for /v1/may
+	Found      func() ([]int, error)                   // for POST /v1/found; safe for concurrent use
+	Backup     Backup                                  // for /v1/backup
+	Tracer     *trace.Tracer                           // for /v1/traces
+	Graph      *graph.Recorder                         // must be set if Tracer is
+	Logger     *zap.Logger                             // nil: nothing is logged
 }
 
 // Backup writes a backup of the cluster. If it fails before it has written anything, the HTTP client receives the error.
@@ -122,9 +123,7 @@ type Server struct {
 // [ErrPublic] if other machines could connect without a token.
 func Listen(cfg Config) (*Server, error) {
 	cfg.Addr = cmp.Or(cfg.Addr, DefaultAddr)
-	if cfg.Logger == nil {
-		cfg.Logger = zap.NewNop()
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, zap.NewNop())
 	addr, err := Resolve(cfg.Addr, cfg.Open)
 	if err != nil {
 		return nil, err
@@ -173,7 +172,7 @@ func (s *Server) Run(ctx context.Context) error {
 		WriteTimeout:   writeTimeout,
 		IdleTimeout:    idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes,
-		ErrorLog:       newServerLog(s.cfg.Logger),
+		ErrorLog:       log.New(serverLog{s.cfg.Logger, logging.Limit(s.cfg.Logger)}, "", 0),
 	}
 	stopped := make(chan struct{})
 	release := context.AfterFunc(ctx, func() {
@@ -257,10 +256,6 @@ func LocalAddr(dataDirs []string) string {
 
 // serverLog passes the log lines of net/http to zap. Anybody can cause a failed TLS handshake, so those lines are rate-limited.
 type serverLog struct{ all, limited *zap.Logger }
-
-func newServerLog(to *zap.Logger) *log.Logger {
-	return log.New(serverLog{to, logging.Limit(to)}, "", 0)
-}
 
 func (l serverLog) Write(b []byte) (int, error) {
 	line := strings.TrimSpace(string(b))

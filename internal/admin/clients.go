@@ -7,19 +7,14 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/broker"
 )
 
-// The methods of Clients return these errors, or ErrLevel.
+// Errors about a client that is not there.
 var (
-	ErrNotConnected = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected")
-	ErrNoClient     = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected, and has no session")
+	errNotConnected = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected")
+	errNoClient     = refusal(http.StatusNotFound, "CLIENTID_NOT_FOUND", "the client is not connected, and has no session")
 )
-
-// Clients manages the clients of the whole cluster. Its methods must be safe for concurrent use.
-type Clients interface {
-	// Disconnect closes a client's connection, and ends its session if asked to. It returns once the cluster has ordered that command.
-	Disconnect(ctx context.Context, id string, session bool) error
-}
 
 type disconnection struct {
 	ID      string `path:"clientid"`
@@ -39,7 +34,7 @@ func (s *Server) showClient(ctx context.Context, q *inspect.DetailQuery) (inspec
 	q.Visible = seesPayloads(ctx)
 	client, err := s.cfg.Cluster.Client(ctx, q)
 	if errors.Is(err, inspect.ErrNotFound) {
-		err = ErrNoClient
+		err = errNoClient
 	}
 	if err != nil {
 		return inspect.ClientDetail{}, err
@@ -49,5 +44,13 @@ func (s *Server) showClient(ctx context.Context, q *inspect.DetailQuery) (inspec
 
 func (s *Server) disconnect(ctx context.Context, in *disconnection) (none, error) {
 	addLogField(ctx, "session", in.Session)
-	return none{}, s.cfg.Clients.Disconnect(ctx, in.ID, in.Session)
+	end, absent := s.cfg.Broker.Disconnect, errNotConnected
+	if in.Session {
+		end, absent = s.cfg.Broker.EndSession, errNoClient
+	}
+	err := end(ctx, in.ID)
+	if errors.Is(err, broker.ErrNotConnected) {
+		return none{}, absent
+	}
+	return none{}, LevelError(err)
 }

@@ -99,33 +99,25 @@ func (s *Server) approve(ctx context.Context, in *approvalRequest) (none, error)
 	return none{}, s.cfg.Changes.Approve(ctx, in.Body.Text, lasts)
 }
 
-// Level manages the upgrade of the state machine to its next level. Its methods must be safe for concurrent use.
-type Level interface {
-	// Status returns the state of the upgrade, as a value to encode as JSON.
-	Status() any
-	// LeaveOut records that the operator agrees to upgrade without these members. An error names the members that cannot be left out.
-	LeaveOut(members []int) error
-}
-
 // LevelRequest is the body of POST /v1/level.
 type LevelRequest struct {
 	Without []int `json:"without" jsonschema:"the numbers of the members to leave out; an empty list revokes an earlier agreement"`
 }
 
 func (s *Server) levelRoutes() []route {
-	return routesIf(s.cfg.Level != nil,
+	return routesIf(s.cfg.Host != nil,
 		operation("GET /v1/level", tokens.Viewer, "The machine level, and what the upgrade to the next level waits for",
-			func(context.Context, *none) (any, error) { return s.cfg.Level.Status(), nil }),
+			func(context.Context, *none) (any, error) { return s.cfg.Host.Status().Level, nil }),
 		operation("POST /v1/level", tokens.Administrator, "Agree to raise the machine level without waiting for some members", s.leaveOut),
 	)
 }
 
 func (s *Server) leaveOut(ctx context.Context, in *struct{ Body LevelRequest }) (any, error) {
 	addLogField(ctx, "without", in.Body.Without)
-	if err := s.cfg.Level.LeaveOut(in.Body.Without); err != nil {
+	if err := s.cfg.Host.LeaveOut(in.Body.Without); err != nil {
 		return nil, badRequest("%v", err)
 	}
-	return s.cfg.Level.Status(), nil
+	return s.cfg.Host.Status().Level, nil
 }
 
 // Founded is the answer to POST /v1/found.

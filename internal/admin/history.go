@@ -2,21 +2,12 @@ package admin
 
 import (
 	"context"
-	"net/http"
+	"errors"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/replica"
 )
-
-// ErrNoMessage is returned by History.Erase for a position without a message.
-var ErrNoMessage = refusal(http.StatusNotFound, "NOT_FOUND", "there is no message at that position")
-
-// History gives access to the part of the ordered stream that a node keeps on disk. Its methods must be safe for concurrent use.
-type History interface {
-	Kept() Kept
-	// Erase erases a message's payload on all nodes. It returns once the cluster has ordered the erasure.
-	Erase(ctx context.Context, p history.MessageID) error
-}
 
 // Kept is the answer to GET /v1/stream.
 type Kept struct {
@@ -31,10 +22,13 @@ type erasure struct {
 
 func (s *Server) historyRoutes() []route {
 	return routesIf(s.cfg.History != nil,
-		operation("GET /v1/stream", tokens.Viewer, "The part of the ordered stream that this node keeps",
-			func(context.Context, *none) (Kept, error) { return s.cfg.History.Kept(), nil }),
+		operation("GET /v1/stream", tokens.Viewer, "The part of the ordered stream that this node keeps", s.kept),
 		operation("DELETE /v1/stream/{place}", tokens.Administrator, "Erase a message's payload from the history of all nodes", ordered(s.erase)),
 	)
+}
+
+func (s *Server) kept(context.Context, *none) (Kept, error) {
+	return Kept{Keep: s.cfg.KeepStream, Bytes: s.cfg.History.Stats().Bytes, Ranges: s.cfg.History.Ranges()}, nil
 }
 
 func (s *Server) erase(ctx context.Context, in *erasure) (none, error) {
@@ -42,5 +36,12 @@ func (s *Server) erase(ctx context.Context, in *erasure) (none, error) {
 	if !ok || p.Index == 0 {
 		return none{}, badRequest("place: want an index such as 1234 or 1234.1")
 	}
-	return none{}, s.cfg.History.Erase(ctx, p)
+	if !s.cfg.History.MayExist(p) {
+		return none{}, notFound("there is no message at that position")
+	}
+	outcome, err := s.cfg.Broker.Put(ctx, history.Erasure(p))
+	if err == nil && outcome != replica.Applied {
+		err = errors.New("the cluster has reached its limit on stored entries, such as users and erasures")
+	}
+	return none{}, LevelError(err)
 }

@@ -8,19 +8,11 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 )
-
-// Queues manages the work queues of the cluster. Its methods must be safe for concurrent use.
-type Queues interface {
-	// List returns the queues as this node has them, sorted by name.
-	List() ([]replica.QueueView, error)
-	// Order submits a command and returns its outcome once it is applied. It may return ErrLevel.
-	Order(ctx context.Context, cmd replica.Command) (replica.Outcome, error)
-	// SystemTime converts a time of the state machine to the system's clock.
-	SystemTime(at int64) time.Time
-}
 
 // QueueSettings are the settings of a queue. In a request, zero keeps the current value, or gives a new queue the default.
 type QueueSettings struct {
@@ -63,7 +55,7 @@ type queueChange struct {
 }
 
 func (s *Server) queueRoutes() []route {
-	return routesIf(s.cfg.Queues != nil,
+	return routesIf(s.cfg.Host != nil,
 		operation("GET /v1/queues", tokens.Viewer, "List the queues", s.listQueues),
 		operation("PUT /v1/queues/{name}", tokens.Administrator, "Create a queue, or change its settings", ordered(s.setQueue)),
 		operation("DELETE /v1/queues/{name}", tokens.Administrator, "Remove a queue, or only its dead letters if the name ends in .dead", ordered(s.removeQueue)),
@@ -71,7 +63,8 @@ func (s *Server) queueRoutes() []route {
 }
 
 func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
-	views, err := s.cfg.Queues.List()
+	var views []replica.QueueView
+	err := s.cfg.Host.Do(func(m *replica.Machine) { views = m.ViewWorkQueues() })
 	list := make([]Queue, len(views))
 	for i, v := range views {
 		list[i] = Queue{
@@ -80,7 +73,7 @@ func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
 			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped, Refusing: v.Refusing, Owner: v.Owner.String(),
 		}
 		if v.Ends != math.MaxInt64 {
-			list[i].ExpiresAt = s.cfg.Queues.SystemTime(v.Ends)
+			list[i].ExpiresAt = s.cfg.Host.SystemTime(v.Ends)
 		}
 	}
 	return QueueList{list}, err
@@ -105,7 +98,7 @@ func (s *Server) setQueue(ctx context.Context, in *queueChange) (none, error) {
 	if policy != 0 {
 		addLogField(ctx, "at_limit", b.AtLimit)
 	}
-	switch outcome, err := s.cfg.Queues.Order(ctx, &replica.SetQueue{Name: in.Name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
+	switch outcome, err := s.orderQueueChange(ctx, &replica.SetQueue{Name: in.Name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
 	case replica.Unknown:
 		return none{}, notFound("there is no such queue; give a filter to create it")
 	case replica.Stale:
@@ -119,9 +112,24 @@ func (s *Server) setQueue(ctx context.Context, in *queueChange) (none, error) {
 
 func (s *Server) removeQueue(ctx context.Context, in *queueName) (none, error) {
 	if topic.ValidQueueName(strings.TrimSuffix(in.Name, topic.DeadSuffix)) {
-		if outcome, err := s.cfg.Queues.Order(ctx, &replica.RemoveQueue{Name: in.Name}); outcome != replica.Unknown {
+		if outcome, err := s.orderQueueChange(ctx, &replica.RemoveQueue{Name: in.Name}); outcome != replica.Unknown {
 			return none{}, err
 		}
 	}
 	return none{}, notFound("there is no such queue")
+}
+
+// orderQueueChange calls order, or returns ErrLevel if the machine level is too low for the command.
+func (s *Server) orderQueueChange(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
+	current := s.cfg.Host.Node().Level()
+	if current < level.Queues {
+		return 0, LevelError(broker.ErrLevel)
+	}
+	if set, ok := cmd.(*replica.SetQueue); ok && current < level.Shares {
+		if set.AtLimit == replica.RefuseNew {
+			return 0, fmt.Errorf("%w: a queue can refuse from machine level %d on; see `foxmq level`", ErrLevel, level.Shares)
+		}
+		set.AtLimit = 0 // below level.Shares every full queue drops messages, and the state machine does not know this setting
+	}
+	return s.order(ctx, cmd)
 }

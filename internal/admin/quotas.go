@@ -15,17 +15,6 @@ import (
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
-// Quotas shows and limits how much of the cluster's resources each user holds. Its methods must be safe for concurrent use.
-type Quotas interface {
-	// View calls the given function with this node's replicated state, which the function must not change.
-	View(look func(*replica.Machine)) error
-	// Holdings and PoolSize return each user's use, and the total size, of the resources that are limited on each node separately.
-	Holdings() ([]broker.Holding, error)
-	PoolSize(broker.Pool) int64
-	// Set submits the command and returns its outcome once it is applied. It may return ErrLevel.
-	Set(ctx context.Context, cmd *replica.SetQuota) (replica.Outcome, error)
-}
-
 // maxAccounts is the largest number of accounts in a response.
 const maxAccounts = 1000
 
@@ -83,7 +72,7 @@ type quotaChange struct {
 }
 
 func (s *Server) quotaRoutes() []route {
-	return routesIf(s.cfg.Quotas != nil,
+	return routesIf(s.cfg.Host != nil,
 		operation("GET /v1/quotas", tokens.Viewer, "List each user's use of the cluster's resources, with quotas", s.listAccounts),
 		operation("PUT /v1/quotas", tokens.Administrator, "Set or remove quotas of a user", ordered(s.setQuota)),
 	)
@@ -92,7 +81,7 @@ func (s *Server) quotaRoutes() []route {
 func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList, error) {
 	list := AccountList{Pools: Pools(), Accounts: []Account{}}
 	var views []replica.AccountView
-	err := s.cfg.Quotas.View(func(m *replica.Machine) {
+	err := s.cfg.Host.Do(func(m *replica.Machine) {
 		list.Enforced = m.Level() >= level.Shares
 		if in.User == "" {
 			views, list.Count = m.ViewAccounts(maxAccounts)
@@ -112,9 +101,9 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 // addNodeAccounts adds this node's local pools to the list, and a user's use of them. An empty user means all users.
 func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	for p := range broker.Pools {
-		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Quotas.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})
+		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Broker.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})
 	}
-	holdings, err := s.cfg.Quotas.Holdings()
+	holdings, err := s.cfg.Broker.Holdings()
 	holdings = slices.DeleteFunc(holdings, func(h broker.Holding) bool { return user != "" && h.Name != user })
 	list.NodeAccounts = []Account{}
 	for _, h := range holdings[:min(len(holdings), maxAccounts)] {
@@ -167,7 +156,10 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 	}
 	addLogField(ctx, "user", logging.HideRandom(holder.String()))
 	addLogField(ctx, "quota", fmt.Sprint(b.Quota))
-	outcome, err := s.cfg.Quotas.Set(ctx, cmd)
+	if s.cfg.Host.Node().Level() < level.Shares {
+		return none{}, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", ErrLevel, level.Shares)
+	}
+	outcome, err := s.order(ctx, cmd)
 	if outcome == replica.Full {
 		return none{}, conflict("too many users have quotas; remove those of another user first")
 	}

@@ -41,10 +41,10 @@ func (s *Server) listTopics(ctx context.Context, q *inspect.TopicQuery) (inspect
 }
 
 func (s *Server) readRetained(ctx context.Context, in *retainedRead) (inspect.Message, error) {
-	if in.Latest && s.cfg.Order != nil {
+	if in.Latest && s.cfg.Host != nil {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 		defer cancel()
-		if _, err := s.cfg.Order(ctx, &replica.Tick{}); err != nil { // the Tick follows every message that was acknowledged before
+		if _, err := s.orderAtShares(ctx, &replica.Tick{}); err != nil { // the Tick follows every message that was acknowledged before
 			return inspect.Message{}, notOrdered(err)
 		}
 	}

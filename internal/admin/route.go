@@ -12,6 +12,10 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // orderTimeout is how long a request waits for its change to be ordered.
@@ -88,6 +92,15 @@ func notOrdered(err error) error {
 	return fmt.Errorf("not ordered within %v, but it may be later: %w", orderTimeout, err)
 }
 
+// order submits a command to the cluster's consensus, and returns its outcome once this node has applied it.
+func (s *Server) order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
+	outcomes, err := s.cfg.Broker.Order(ctx, fair.Key{}, cmd)
+	if err != nil {
+		return 0, err
+	}
+	return outcomes[0], nil
+}
+
 // firstRelease marks routes that FoxMQ's first release already had, so that they keep its rules for tokens and errors.
 func firstRelease(routes ...route) []route {
 	for i := range routes {
@@ -152,6 +165,14 @@ func (e *Error) Error() string { return e.Message }
 
 // ErrLevel means that the cluster's machine level is too low for a change.
 var ErrLevel = refusal(http.StatusConflict, "LEVEL_TOO_LOW", "not possible yet")
+
+// LevelError wraps an error in ErrLevel if it says that the cluster's machine level is too low. Other errors pass unchanged.
+func LevelError(err error) error {
+	if errors.Is(err, broker.ErrLevel) || errors.Is(err, node.ErrLevel) {
+		return fmt.Errorf("%w: %w", ErrLevel, err)
+	}
+	return err
+}
 
 func refusal(status int, code, format string, args ...any) error {
 	return &Error{Status: status, Code: code, Message: fmt.Sprintf(format, args...)}

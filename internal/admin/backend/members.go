@@ -60,18 +60,9 @@ func (c changes) Withdraw(ctx context.Context) error {
 func changeError(err error) error {
 	switch {
 	case errors.Is(err, node.ErrLevel):
-		return levelError(err)
+		return admin.LevelError(err)
 	case err == nil, errors.Is(err, context.DeadlineExceeded), errors.Is(err, node.ErrStopped):
 		return err
 	}
 	return fmt.Errorf("%w: %w", admin.ErrNoChange, err)
 }
-
-// levels gives the admin API access to the machine level, which is the version of the state machine's rules.
-type levels struct{ *Parts }
-
-// Status implements admin.Level.
-func (l levels) Status() any { return l.Node.Status().Level }
-
-// LeaveOut implements admin.Level.
-func (l levels) LeaveOut(members []int) error { return l.Node.LeaveOut(members) }

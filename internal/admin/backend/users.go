@@ -110,5 +110,5 @@ func userError(err error) error {
 	case errors.Is(err, replicated.ErrExists), errors.Is(err, replicated.ErrChanged), errors.Is(err, replicated.ErrFull):
 		return fmt.Errorf("%w: %w", admin.ErrUserConflict, err)
 	}
-	return levelError(err)
+	return admin.LevelError(err)
 }

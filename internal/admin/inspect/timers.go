@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"context"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
@@ -29,7 +30,7 @@ type TimerList struct {
 }
 
 // Timers returns the timers that are due first.
-func (c *Cluster) Timers(q *TimerQuery) (TimerList, error) {
+func (c *Cluster) Timers(_ context.Context, q *TimerQuery) (TimerList, error) {
 	list, bytes := TimerList{Timers: []Timer{}}, 0
 	err := c.withState(func(m *replica.Machine) {
 		list.Total = m.Counts().Timers

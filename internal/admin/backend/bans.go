@@ -66,19 +66,3 @@ func banTarget(kind, value string) (replica.BanTarget, error) {
 	}
 	return replica.NewBanTarget(k, value)
 }
-
-// clients gives the admin API access to the broker's clients.
-type clients struct{ *Parts }
-
-// Disconnect implements admin.Clients.
-func (c clients) Disconnect(ctx context.Context, id string, session bool) error {
-	end, absent := c.Broker.Disconnect, admin.ErrNotConnected
-	if session {
-		end, absent = c.Broker.EndSession, admin.ErrNoClient
-	}
-	err := end(ctx, id)
-	if errors.Is(err, broker.ErrNotConnected) {
-		return absent
-	}
-	return levelError(err)
-}
