@@ -14,7 +14,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -174,21 +173,17 @@ func (s *Server) Run(ctx context.Context) error {
 		MaxHeaderBytes: maxHeaderBytes,
 		ErrorLog:       log.New(serverLog{s.cfg.Logger, logging.Limit(s.cfg.Logger)}, "", 0),
 	}
-	stopped := make(chan struct{})
-	release := context.AfterFunc(ctx, func() {
-		defer close(stopped)
-		shutdown(server)
-	})
-	err := server.Serve(s.listener)
-	if release() {
-		close(stopped) // ctx is not done: the listener failed
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(s.listener) }()
+	select {
+	case err := <-served:
 		_ = server.Close()
-	}
-	<-stopped
-	if !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve admin requests: %w", err)
+	case <-ctx.Done():
+		shutdown(server)
+		<-served
+		return nil
 	}
-	return nil
 }
 
 // shutdown waits for running requests, up to stopTimeout.

@@ -60,7 +60,6 @@ func hash(token string) string {
 
 // Store has the tokens that are in force.
 type Store struct {
-	own     string // hash of the node's own token
 	file    *files.ConfigFile
 	watcher *files.Watcher
 	callers atomic.Pointer[map[string]Caller] // by hash
@@ -68,8 +67,8 @@ type Store struct {
 
 // Open returns a Store with the node's own token and those of a file, which need not exist.
 func Open(own, path string, log *zap.Logger) (*Store, error) {
-	s := &Store{own: hash(own), watcher: files.NewWatcher()}
-	s.callers.Store(&map[string]Caller{})
+	s := &Store{watcher: files.NewWatcher()}
+	s.callers.Store(&map[string]Caller{hash(own): Owner})
 	s.file = files.NewConfigFile(path, log, func(data []byte) error {
 		entries, err := parse(path, data)
 		if err != nil {
@@ -79,6 +78,7 @@ func Open(own, path string, log *zap.Logger) (*Store, error) {
 		for name, e := range entries {
 			callers[e.SHA256] = Caller{name, e.Role}
 		}
+		callers[hash(own)] = Owner
 		s.callers.Store(&callers)
 		return nil
 	})
@@ -98,9 +98,6 @@ func (s *Store) Reload() { s.watcher.Reload() }
 func (s *Store) Identify(token string) (c Caller, ok bool) {
 	if token == "" {
 		return c, false
-	}
-	if hash(token) == s.own {
-		return Owner, true
 	}
 	c, ok = (*s.callers.Load())[hash(token)]
 	return c, ok
