@@ -11,15 +11,18 @@ import (
 // during a restart of the node, the connections wait.
 type Handoff struct {
 	conns chan net.Conn
-	done  chan struct{}
-	once  sync.Once
+	open  context.Context // is cancelled by Close
+	close context.CancelFunc
 }
 
 // NewHandoff returns a Handoff without a listener.
-func NewHandoff() *Handoff { return &Handoff{conns: make(chan net.Conn), done: make(chan struct{})} }
+func NewHandoff() *Handoff {
+	open, cancel := context.WithCancel(context.Background())
+	return &Handoff{conns: make(chan net.Conn), open: open, close: cancel}
+}
 
 // Close makes waiting and future calls of Offer fail, and ends Serve.
-func (i *Handoff) Close() { i.once.Do(func() { close(i.done) }) }
+func (i *Handoff) Close() { i.close() }
 
 // Offer waits until the broker has accepted the connection from a listener that Listen returned. After an error the connection is closed.
 func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
@@ -29,7 +32,7 @@ func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 		return nil
 	case <-ctx.Done():
 		err = ctx.Err()
-	case <-i.done:
+	case <-i.open.Done():
 		err = net.ErrClosed
 	}
 	conn.Close()
@@ -39,25 +42,15 @@ func (i *Handoff) Offer(ctx context.Context, conn net.Conn) error {
 // Serve passes every connection that l accepts to the broker (see Offer), until l fails or the Handoff is closed. It returns nil if the
 // Handoff was closed, and always closes l.
 func (i *Handoff) Serve(l net.Listener) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
 	defer l.Close()
-	go func() {
-		select {
-		case <-i.done:
-			l.Close()
-		case <-ctx.Done():
-		}
-	}()
+	defer context.AfterFunc(i.open, func() { l.Close() })()
 	for {
 		conn, err := l.Accept()
 		if err == nil {
-			err = i.Offer(ctx, conn)
+			err = i.Offer(i.open, conn)
 		}
-		select {
-		case <-i.done:
+		if i.open.Err() != nil {
 			return nil
-		default:
 		}
 		if err != nil {
 			return err

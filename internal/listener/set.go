@@ -3,9 +3,6 @@ package listener
 import (
 	"cmp"
 	"context"
-	"crypto/ecdsa"
-	"crypto/hkdf"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -167,7 +164,7 @@ func (s *Set) openMQTT(what, name, addr string, certificates *Certificates) erro
 	if certificates != nil {
 		l = s.handshakes.Listen(l, certificates.TLS(), s.cfg.TLSUsernameFromCert)
 	}
-	s.add(l)
+	s.open = append(s.open, l)
 	return nil
 }
 
@@ -199,7 +196,7 @@ func (s *Set) openWeb(what, name, addr string, certificates *Certificates) error
 		Silent: s.cfg.Silent,
 	})
 	s.websockets = append(s.websockets, web)
-	s.add(s.cfg.Guard.Listen(web, isForwarded))
+	s.open = append(s.open, s.cfg.Guard.Listen(web, isForwarded))
 	return nil
 }
 
@@ -212,7 +209,7 @@ func (s *Set) openUnix() error {
 		return fmt.Errorf("listen on Unix socket: %w", err)
 	}
 	s.announce("mqtt::unix", l)
-	s.add(l)
+	s.open = append(s.open, l)
 	return nil
 }
 
@@ -230,8 +227,6 @@ func (s *Set) listenTCP(what, name, addr string) (net.Listener, error) {
 func (s *Set) announce(name string, l net.Listener) {
 	s.cfg.Log.Named(name).Info("listening for connections", zap.Stringer("listen_addr", l.Addr()))
 }
-
-func (s *Set) add(l net.Listener) { s.open = append(s.open, l) }
 
 // Run starts the listeners' background goroutines in the group. They run until ctx ends.
 func (s *Set) Run(ctx context.Context, group *errgroup.Group) {
@@ -303,13 +298,14 @@ func (s *Set) QUIC() *quic.Stats {
 
 // openQUIC opens the listener for MQTT over QUIC.
 func (s *Set) openQUIC() error {
-	reset, err := resetKey(s.cfg.Key)
+	// With the stateless reset key, a restarted node tells clients that their old connections are dead.
+	reset, err := tlsutil.Derive(s.cfg.Key, "foxmq mqtt stateless reset")
 	if err != nil {
-		return err
+		return fmt.Errorf("derive reset key: %w", err)
 	}
 	config := quic.Config{
 		TLS: s.certificates.TLS(quic.Protocol), HandshakeTimeout: s.cfg.ConnectTimeout,
-		IdleTimeout: quicIdleTimeout(s.cfg.MaxKeepAlive), ResetKey: reset, Log: s.cfg.Log.Named("mqtt::quic"),
+		IdleTimeout: quicIdleTimeout(s.cfg.MaxKeepAlive), ResetKey: (*[32]byte)(reset), Log: s.cfg.Log.Named("mqtt::quic"),
 	}
 	if s.cfg.TLSUsernameFromCert {
 		config.ClientName = tlsutil.ClientName
@@ -318,22 +314,8 @@ func (s *Set) openQUIC() error {
 		return fmt.Errorf("listen for MQTT clients over QUIC: %w", err)
 	}
 	s.announce("mqtt::quic", s.quic)
-	s.add(s.cfg.Guard.Listen(s.quic, nil))
+	s.open = append(s.open, s.cfg.Guard.Listen(s.quic, nil))
 	return nil
-}
-
-// resetKey derives QUIC's stateless reset key from the node's key. With it a restarted node tells clients that their old connections
-// are dead.
-func resetKey(key *ecdsa.PrivateKey) (*[32]byte, error) {
-	secret, err := key.Bytes()
-	if err != nil {
-		return nil, fmt.Errorf("derive reset key: %w", err)
-	}
-	derived, err := hkdf.Key(sha256.New, secret, nil, "foxmq mqtt stateless reset", 32)
-	if err != nil {
-		return nil, fmt.Errorf("derive reset key: %w", err)
-	}
-	return (*[32]byte)(derived), nil
 }
 
 // quicIdleTimeout returns an idle timeout so long that MQTT's keep alive ends a silent connection first. MQTT waits one and a half times

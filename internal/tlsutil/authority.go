@@ -80,12 +80,8 @@ func (a *Authority) Issue(key *ecdsa.PrivateKey, names []string, now time.Time) 
 // DeriveAuthorityKey derives the key of a node's certificate authority from the node's key. The result is always the same, so a node keeps
 // its authority even if its container loses its files.
 func DeriveAuthorityKey(key *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
-	secret, err := key.Bytes()
-	if err != nil {
-		return nil, fmt.Errorf("derive the authority's key: %w", err)
-	}
 	for i := 0; ; i++ { // retry: about once in 2^32 times the derived bytes are not a valid key
-		drawn, err := hkdf.Key(sha256.New, secret, nil, fmt.Sprintf("foxmq certificate authority %d", i), 32)
+		drawn, err := Derive(key, fmt.Sprintf("foxmq certificate authority %d", i))
 		if err != nil {
 			return nil, fmt.Errorf("derive the authority's key: %w", err)
 		}
@@ -93,6 +89,15 @@ func DeriveAuthorityKey(key *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
 			return derived, nil
 		}
 	}
+}
+
+// Derive returns a secret of 32 bytes that depends only on a node's key and the purpose.
+func Derive(key *ecdsa.PrivateKey, purpose string) ([]byte, error) {
+	secret, err := key.Bytes()
+	if err != nil {
+		return nil, err
+	}
+	return hkdf.Key(sha256.New, secret, nil, purpose, 32)
 }
 
 // ReadAuthorities reads a PEM file of trusted certificates. For the path "" it returns nil, which makes a TLS client use the system's

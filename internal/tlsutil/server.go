@@ -111,17 +111,9 @@ func Serves(cert *x509.Certificate, key *ecdsa.PrivateKey, names []string) bool 
 		return false
 	}
 	for _, name := range names {
-		if cert.VerifyHostname(bracketed(name)) != nil {
+		if cert.VerifyHostname(name) != nil {
 			return false
 		}
 	}
 	return true
-}
-
-// bracketed puts an IP address in brackets, as VerifyHostname expects.
-func bracketed(name string) string {
-	if _, err := netip.ParseAddr(name); err == nil {
-		return "[" + name + "]"
-	}
-	return name
 }

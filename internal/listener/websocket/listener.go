@@ -57,8 +57,9 @@ type Listener struct {
 	server   http.Server
 	upgrader websocket.Upgrader
 	accepted chan net.Conn
-	closed   chan struct{}
-	close    sync.Once // closes the channel named closed
+	open     context.Context // is cancelled by Close
+	end      context.CancelFunc
+	close    sync.Once
 
 	waiting    atomic.Int64   // connections not upgraded yet
 	refused    atomic.Uint64  // connections that ended without an upgrade
@@ -83,7 +84,8 @@ func New(inner net.Listener, config Config) *Listener {
 	if config.Silent == nil {
 		config.Silent = func() bool { return false }
 	}
-	l := &Listener{inner: mutedListener{inner, config.Silent}, config: config, accepted: make(chan net.Conn), closed: make(chan struct{})}
+	l := &Listener{inner: mutedListener{inner, config.Silent}, config: config, accepted: make(chan net.Conn)}
+	l.open, l.end = context.WithCancel(context.Background())
 	l.upgrader = websocket.Upgrader{CheckOrigin: l.allowsOrigin, HandshakeTimeout: config.HandshakeTimeout}
 	l.server = http.Server{
 		Handler:        l,
@@ -104,7 +106,7 @@ func New(inner net.Listener, config Config) *Listener {
 func (l *Listener) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	err := l.server.Serve(l.inner)
-	asked := l.isClosed()
+	asked := l.open.Err() != nil
 	_ = l.Close()
 	_ = l.server.Close()
 	l.goroutines.Wait()
@@ -119,7 +121,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.accepted:
 		return conn, nil
-	case <-l.closed:
+	case <-l.open.Done():
 		return nil, net.ErrClosed
 	}
 }
@@ -128,7 +130,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 func (l *Listener) Close() error {
 	err := net.ErrClosed
 	l.close.Do(func() {
-		close(l.closed)
+		l.end()
 		err = l.inner.Close()
 	})
 	return err
@@ -136,15 +138,6 @@ func (l *Listener) Close() error {
 
 // Addr implements net.Listener.
 func (l *Listener) Addr() net.Addr { return l.inner.Addr() }
-
-func (l *Listener) isClosed() bool {
-	select {
-	case <-l.closed:
-		return true
-	default:
-		return false
-	}
-}
 
 // track counts the connections that are not upgraded yet, and the goroutines of the HTTP server. http.Server.Serve calls track for new
 // connections on its own goroutine, so none is counted after Serve has returned.
@@ -178,7 +171,7 @@ func (l *Listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	select {
 	case l.accepted <- conn:
-	case <-l.closed:
+	case <-l.open.Done():
 		conn.Close()
 	}
 }
