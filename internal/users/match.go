@@ -1,6 +1,9 @@
 package users
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // names are a client's names, which replace %u and %c in permissions.
 type names struct {
@@ -34,14 +37,12 @@ func (n names) fill(filter string) string {
 // foreignPlaceholder begins a placeholder of other brokers, such as ${username}. Only the package users/sources replaces those.
 const foreignPlaceholder = "${"
 
-// widenUnknown replaces each level that has a foreign placeholder by +. It is used for deny rules, which would otherwise match nothing.
-func widenUnknown(filter string) string {
-	if !strings.Contains(filter, foreignPlaceholder) {
-		return filter
-	}
+// Widen replaces by + each level of a filter that contains one of the placeholders. It is used for deny rules whose placeholders cannot be
+// filled in, and which would otherwise match nothing.
+func Widen(filter string, placeholders ...string) string {
 	levels := strings.Split(filter, "/")
 	for i, level := range levels {
-		if strings.Contains(level, foreignPlaceholder) {
+		if slices.ContainsFunc(placeholders, func(p string) bool { return strings.Contains(level, p) }) {
 			levels[i] = "+"
 		}
 	}

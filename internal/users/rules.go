@@ -92,8 +92,8 @@ func (r *Rules) add(one *Rule, origin int) error {
 	if !one.Exact && seemsPlaceholder(one.Filter) {
 		r.oddFilters = append(r.oddFilters, one.Filter)
 	}
-	if !one.Allow && !one.Exact {
-		c.filter = widenUnknown(c.filter)
+	if !one.Allow && !one.Exact && strings.Contains(c.filter, foreignPlaceholder) {
+		c.filter = Widen(c.filter, foreignPlaceholder)
 	}
 	both := !one.Allow && !one.Publish && !one.Subscribe // a denial that names no action applies to both
 	if (one.Publish || both) && !c.exact {

@@ -168,13 +168,7 @@ func literal(r *users.Rule) bool {
 		if r.Allow {
 			return false
 		}
-		levels := strings.Split(r.Filter, "/")
-		for i, level := range levels {
-			if hasPlaceholder(level) {
-				levels[i] = "+"
-			}
-		}
-		r.Filter = strings.Join(levels, "/")
+		r.Filter = users.Widen(r.Filter, "%u", "%c")
 	}
 	return topic.ValidFilter(r.Filter) && !strings.HasPrefix(r.Filter, "$share/")
 }

@@ -1,6 +1,7 @@
 package passwords
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -88,16 +89,10 @@ func (a *argon2id) parseParameters(s string) error {
 	if len(parts) != 3 {
 		return errHashForm
 	}
-	m, err := parameter(parts[0], "m=", maxMemory)
-	if err != nil {
-		return err
-	}
-	t, err := parameter(parts[1], "t=", maxPasses)
-	if err != nil {
-		return err
-	}
-	p, err := parameter(parts[2], "p=", maxLanes)
-	if err != nil {
+	m, err1 := parameter(parts[0], "m=", maxMemory)
+	t, err2 := parameter(parts[1], "t=", maxPasses)
+	p, err3 := parameter(parts[2], "p=", maxLanes)
+	if err := cmp.Or(err1, err2, err3); err != nil {
 		return err
 	}
 	if m < 8*p {

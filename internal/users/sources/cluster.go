@@ -22,10 +22,7 @@ type clusterTable struct {
 // clusterSource checks logins against the users that are stored in the cluster.
 type clusterSource struct{}
 
-func newCluster(t *table) (Source, error) {
-	_, err := decode[clusterTable](t)
-	return clusterSource{}, err
-}
+func newCluster(*table, *clusterTable) (Source, error) { return clusterSource{}, nil }
 
 // Ask implements Source. A client with a certificate needs no password.
 func (clusterSource) Ask(ctx context.Context, l *Login) (*Grant, error) {

@@ -48,11 +48,7 @@ var secretHeaders = []string{"Authorization", "Proxy-Authorization", "Cookie", "
 // secretField matches the names of fields in which a service expects a credential.
 var secretField = regexp.MustCompile(`(?i)(token|password|secret|jwt|api.?key)$`)
 
-func newHTTP(t *table) (Source, error) {
-	c, err := decode[httpTable](t)
-	if err != nil {
-		return nil, err
-	}
+func newHTTP(t *table, c *httpTable) (_ Source, err error) {
 	h := &httpSource{log: t.log, body: c.Body, header: http.Header{"Accept": {jsonType}}}
 	if h.client, h.at, err = t.newClient(&c.Remote); err != nil {
 		return nil, err

@@ -51,11 +51,7 @@ type keyring interface {
 // An HMAC secret of fewer than shortSecret bytes may be found by brute force from any one token [RFC 7518, section 3.2].
 const shortSecret = 32
 
-func newJWT(t *table) (Source, error) {
-	c, err := decode[jwtTable](t)
-	if err != nil {
-		return nil, err
-	}
+func newJWT(t *table, c *jwtTable) (_ Source, err error) {
 	j := &jwtSource{user: cmp.Or(c.UserClaim, "sub"), log: t.log, parser: jwt.NewParser(
 		jwt.WithValidMethods(slices.Concat(hmacMethods, rsaMethods, []string{"ES256", "ES384", "ES512", "EdDSA"})),
 		jwt.WithJSONNumber(), jwt.WithoutClaimsValidation(), // our function validity checks the times; the library overflows on large ones

@@ -11,6 +11,6 @@ var (
 	newRedis   = missingClient("Redis").source
 )
 
-func (m missingClient) source(t *table) (Source, error) {
+func (m missingClient) source(t *table, _ *map[string]any) (Source, error) {
 	return nil, t.fail("type", "this program has no %s client; build it without the tag foxmq_light", m)
 }

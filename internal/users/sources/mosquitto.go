@@ -24,11 +24,7 @@ type mosquittoSource struct {
 	anonymous bool
 }
 
-func newMosquitto(t *table) (Source, error) {
-	c, err := decode[mosquittoTable](t)
-	if err != nil {
-		return nil, err
-	}
+func newMosquitto(t *table, c *mosquittoTable) (_ Source, err error) {
 	if c.PasswordFile == "" {
 		return nil, t.fail("password-file", "want the path of Mosquitto's password_file")
 	}

@@ -49,11 +49,7 @@ type redisDatabase struct {
 	table  *table
 }
 
-func newRedis(t *table) (Source, error) {
-	c, err := decode[redisTable](t)
-	if err != nil {
-		return nil, err
-	}
+func newRedis(t *table, c *redisTable) (_ Source, err error) {
 	r := &redisDatabase{table: t}
 	if r.layout = layouts[c.Preset]; r.layout.user == nil {
 		return nil, t.fail("preset", "want emqx or comqtt")

@@ -55,11 +55,7 @@ type sqlDatabase struct {
 }
 
 // source opens the source that a TOML table describes.
-func (d *dialect) source(t *table) (Source, error) {
-	c, err := decode[sqlTable](t)
-	if err != nil {
-		return nil, err
-	}
+func (d *dialect) source(t *table, c *sqlTable) (_ Source, err error) {
 	preset, ok := presets[c.Preset]
 	if !ok {
 		return nil, t.fail("preset", "want emqx or comqtt")

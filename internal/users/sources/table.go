@@ -22,14 +22,14 @@ import (
 
 // types has each kind of source, by the value of the setting `type`.
 var types = map[string]kind{
-	ofCluster:    {newCluster, 0},
-	"http":       {newHTTP, remoteCache},
-	"jwt":        {newJWT, 0},
-	"mariadb":    {mySQL.source, remoteCache},
-	"mosquitto":  {newMosquitto, 0},
-	"mysql":      {mySQL.source, remoteCache},
-	"postgresql": {postgreSQL.source, remoteCache},
-	"redis":      {newRedis, remoteCache},
+	ofCluster:    {decoded(newCluster), 0},
+	"http":       {decoded(newHTTP), remoteCache},
+	"jwt":        {decoded(newJWT), 0},
+	"mariadb":    {decoded(mySQL.source), remoteCache},
+	"mosquitto":  {decoded(newMosquitto), 0},
+	"mysql":      {decoded(mySQL.source), remoteCache},
+	"postgresql": {decoded(postgreSQL.source), remoteCache},
+	"redis":      {decoded(newRedis), remoteCache},
 }
 
 // remoteCache is how long the answers of remote sources are cached by default.
@@ -37,7 +37,7 @@ const remoteCache = 5 * time.Minute
 
 // kind says how to open the sources of one type.
 type kind struct {
-	open  func(t *table) (Source, error) // reads the table with decode, and reports mistakes with table.fail
+	open  func(t *table) (Source, error) // reports mistakes with table.fail
 	cache time.Duration                  // the default cache time; 0 for a source on this machine, which always answers
 }
 
@@ -79,15 +79,17 @@ type table struct {
 	origin strings.Builder // all input that the source was opened with; a reload keeps the source if this is unchanged
 }
 
-// decode reads the table into a struct with the keys of its type. Other keys are errors.
-func decode[T any](t *table) (*T, error) {
-	var doc struct {
-		Source []T `toml:"source"`
+// decoded returns a function that reads a table into a struct with the keys of its type, and passes that to open. Other keys are errors.
+func decoded[T any](open func(*table, *T) (Source, error)) func(*table) (Source, error) {
+	return func(t *table) (Source, error) {
+		var doc struct {
+			Source []T `toml:"source"`
+		}
+		if err := tomlfile.Decode(t.file, t.data, &doc); err != nil {
+			return nil, err
+		}
+		return open(t, &doc.Source[0])
 	}
-	if err := tomlfile.Decode(t.file, t.data, &doc); err != nil {
-		return nil, err
-	}
-	return &doc.Source[0], nil
 }
 
 // fail returns an error about a key of the table, with its file and line.
