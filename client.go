@@ -28,15 +28,14 @@ type Client struct {
 
 	awaitAgreement func(context.Context) error // see Server.awaitAgreement
 
-	ctx       context.Context // ends with the client
-	cancel    context.CancelFunc
-	publisher func() *client.Publisher // returns the publisher, which the first call creates
-	replies   replies
-	reader    client.Reader
-	gone      atomic.Pointer[dialError] // set once dialing has failed because the server has stopped
+	ctx     context.Context // ends with the client
+	cancel  context.CancelFunc
+	replies replies
+	reader  client.Reader
+	gone    atomic.Pointer[dialError] // set once dialing has failed because the server has stopped
 
 	mu            sync.Mutex
-	publishes     bool                       // the publisher has been created; guarded by mu
+	publisher     *client.Publisher          // nil until it is first needed; guarded by mu
 	closed        bool                       // guarded by mu
 	subscriptions map[*Subscription]struct{} // guarded by mu
 	claims        map[*Claim]struct{}        // guarded by mu
@@ -59,7 +58,6 @@ func newClient(name string, dial func(ctx context.Context) (net.Conn, error), lo
 		subscriptions: map[*Subscription]struct{}{}, claims: map[*Claim]struct{}{}, replies: replies{lock: make(chan struct{}, 1)},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.publisher = sync.OnceValue(func() *client.Publisher { return client.NewPublisher(c.link(c.id)) })
 	c.awaitAgreement = func(context.Context) error { return nil }
 	c.reader.Link = func() client.Link { return c.link(c.id + "/" + rand.Text()) }
 	return c, nil
@@ -116,8 +114,10 @@ func (c *Client) getPublisher() (*client.Publisher, error) {
 	if c.closed {
 		return nil, ErrClosed
 	}
-	c.publishes = true
-	return c.publisher(), nil
+	if c.publisher == nil {
+		c.publisher = client.NewPublisher(c.link(c.id))
+	}
+	return c.publisher, nil
 }
 
 // Wait waits until the message is ordered, and returns its position. The position is final even if nodes fail, and is the same for every
@@ -177,14 +177,14 @@ func (c *Client) Close() error {
 	}
 	c.closed = true
 	open := slices.Collect(maps.Keys(c.subscriptions))
-	publishes, claims := c.publishes, slices.Collect(maps.Keys(c.claims))
+	publisher, claims := c.publisher, slices.Collect(maps.Keys(c.claims))
 	c.mu.Unlock()
 	c.cancel()
 	for _, s := range open {
 		<-s.Done()
 	}
-	if publishes {
-		c.publisher().Close()
+	if publisher != nil {
+		publisher.Close()
 	}
 	for _, claim := range claims {
 		claim.Release()
@@ -201,8 +201,8 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 		return nil, err
 	}
 	key, answer := rand.Text(), make(chan *Message, 1)
-	c.replies.expect(key, answer)
-	defer c.replies.expect(key, nil)
+	c.replies.waiting.Store(key, answer)
+	defer c.replies.waiting.Delete(key)
 	m.ResponseTopic, m.CorrelationData = c.replyTopic(), []byte(key)
 	sent, err := c.Send(ctx, m)
 	if err != nil {
@@ -245,8 +245,7 @@ type replies struct {
 	lock   chan struct{} // capacity 1: a mutex that can be waited for with a context
 	active *Subscription // the subscription to the reply topic; nil before the first request; guarded by lock
 
-	mu      sync.Mutex
-	waiting map[string]chan *Message // the channels of the waiting requests, by correlation data; guarded by mu
+	waiting sync.Map // the chan *Message of each waiting request, by correlation data
 }
 
 // listen returns the subscription to the reply topic, and subscribes if there is none.
@@ -265,27 +264,10 @@ func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) 
 	return r.active, err
 }
 
-// expect registers the channel for the reply with this correlation data. A nil channel removes the registration.
-func (r *replies) expect(key string, answer chan *Message) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if answer == nil {
-		delete(r.waiting, key)
-		return
-	}
-	if r.waiting == nil {
-		r.waiting = map[string]chan *Message{}
-	}
-	r.waiting[key] = answer
-}
-
 // take handles a message on the reply topic: it passes the message to the request with the same correlation data, if one waits.
 func (r *replies) take(_ context.Context, m *Delivery) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if answer := r.waiting[string(m.CorrelationData)]; answer != nil {
-		delete(r.waiting, string(m.CorrelationData))
-		answer <- &m.Message
+	if answer, ok := r.waiting.LoadAndDelete(string(m.CorrelationData)); ok {
+		answer.(chan *Message) <- &m.Message
 	}
 	return nil
 }

@@ -134,14 +134,20 @@ func (s *Server) failure() error {
 
 // Listening waits until the node's listeners are open. The node may not be ready by then, since readiness can depend on other nodes.
 func (s *Server) Listening(ctx context.Context) error {
+	_, err := s.nextInstance(ctx, nil)
+	return err
+}
+
+// nextInstance waits for an instance other than old, which may be nil. It fails when ctx ends, or after Run has returned.
+func (s *Server) nextInstance(ctx context.Context, old *instance) (*instance, error) {
 	for {
 		i, changed, err := s.instance()
-		if i != nil || err != nil {
-			return err
+		if i != nil && i != old || err != nil {
+			return i, err
 		}
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return nil, ctx.Err()
 		case <-changed:
 		}
 	}
@@ -245,29 +251,19 @@ func (s *Server) Serve(l net.Listener) error {
 // Disconnect closes the connection of a client, whichever node of the cluster it is connected to. Its session stays, and it may
 // connect again.
 func (s *Server) Disconnect(ctx context.Context, clientID string) error {
+	var i *instance
 	for {
-		i, changed, err := s.instance()
-		if err != nil {
+		var err error
+		if i, err = s.nextInstance(ctx, i); err != nil {
 			return err
 		}
-		if i != nil {
-			if err := i.broker.Disconnect(ctx, clientID); !errors.Is(err, context.Canceled) || ctx.Err() != nil {
-				return disconnectError(err)
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-changed:
+		switch err := i.broker.Disconnect(ctx, clientID); {
+		case errors.Is(err, broker.ErrNotConnected):
+			return ErrNotConnected
+		case !errors.Is(err, context.Canceled) || ctx.Err() != nil: // otherwise the instance is stopping, so ask the next one
+			return err
 		}
 	}
-}
-
-func disconnectError(err error) error {
-	if errors.Is(err, broker.ErrNotConnected) {
-		return ErrNotConnected
-	}
-	return err
 }
 
 // runInstances runs one instance after another until ctx ends or an instance fails permanently. A node that has fetched a checkpoint

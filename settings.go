@@ -29,10 +29,8 @@ func (l *limits) apply(started *Options, b *broker.Broker) {
 		l.started, l.now = *started, *started
 	}
 	l.broker = b
-	l.enforce()
+	l.broker.SetLimits(l.now.configureBroker)
 }
-
-func (l *limits) enforce() { l.broker.SetLimits(l.now.configureBroker) }
 
 func (l *limits) options() Options {
 	l.mu.Lock()
@@ -62,7 +60,7 @@ func (l *limits) Change(values map[string]string) error {
 		return err
 	}
 	l.now = next
-	l.enforce()
+	l.broker.SetLimits(l.now.configureBroker)
 	return nil
 }
 

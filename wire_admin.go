@@ -32,7 +32,7 @@ import (
 func (i *instance) openAdmin() (*admin.Server, error) {
 	cfg := admin.Config{
 		Addr: i.options.AdminAddr, Network: i.machine.Network, Node: i, Logger: i.log.Named("admin"),
-		Status: func() any { return i.status() }, Metrics: status.NewCollector(i.status), Cluster: i.cluster, Members: i.memberList,
+		Status: func() any { return i.monitor.Status() }, Metrics: status.NewCollector(i.monitor.Status), Cluster: i.cluster, Members: i.memberList,
 		Settings: &i.server.limits, Offloader: &i.server.offloader, Tracer: i.tracer, Graph: i.node.Graph(), Bridges: i.bridges,
 		Host: i.node, Broker: i.broker, History: i.history, KeepStream: i.historySettings.Keep,
 		Dial:  func(ctx context.Context) (net.Conn, error) { return i.server.dial(ctx, "admin") },
@@ -69,7 +69,10 @@ func (i *instance) listenAdmin(cfg admin.Config) (*admin.Server, error) {
 		return nil, listener.ExplainInUse(err, "admin-addr")
 	}
 	if cfg.Open {
-		i.saveToken(s)
+		// The foxmq commands find the generated token in the data directory. A failure, as on a full disk, is only logged.
+		if err := tokens.Save(i.id.DataDir, i.server.token, s.Addr().String()); err != nil {
+			i.log.Error("cannot save the admin token; set one with --admin-token-file", zap.Error(err))
+		}
 	}
 	if err := i.saveFallbackAddr(s.Addr().String()); err != nil {
 		cfg.Logger.Warn("cannot note the admin address for commands; name it with --admin-addr", zap.Error(err))
@@ -124,14 +127,6 @@ func (i *instance) openTokens(cfg *admin.Config) error {
 	return err
 }
 
-// saveToken writes the generated token to the data directory, where the foxmq commands find it. A failure, as on a full disk, is only
-// logged.
-func (i *instance) saveToken(s *admin.Server) {
-	if err := tokens.Save(i.id.DataDir, i.server.token, s.Addr().String()); err != nil {
-		i.log.Error("cannot save the admin token; set one with --admin-token-file", zap.Error(err))
-	}
-}
-
 // createAdminParts creates the parts that supply the admin API with data. Other members query them, so they exist even without an admin
 // listener.
 func (i *instance) createAdminParts() {
@@ -164,9 +159,6 @@ func (i *instance) Ready() (ready bool, reason string) {
 // Index implements admin.Node.
 func (i *instance) Index() uint64 { return i.node.Index() }
 
-// status returns the node's status with its problems.
-func (i *instance) status() status.Status { return i.monitor.Status() }
-
 // readStatus returns the status without the list of problems. The monitor derives the problems from it.
 func (i *instance) readStatus() status.Status {
 	s := status.Status{
@@ -192,11 +184,11 @@ func (i *instance) problems(ctx context.Context, nodes inspect.Nodes) []inspect.
 }
 
 func (i *instance) reading() inspect.Reading {
-	return new(i.status()).Reading(i.historySettings.Keep, time.Since(i.server.createdAt))
+	return new(i.monitor.Status()).Reading(i.historySettings.Keep, time.Since(i.server.createdAt))
 }
 
 func (i *instance) memberList() admin.MemberList {
-	return new(i.status()).Members(i.backend.MemberList())
+	return new(i.monitor.Status()).Members(i.backend.MemberList())
 }
 
 func (i *instance) load() drain.Load {
