@@ -19,6 +19,9 @@ case $of in
 hosts) ## 1, 4 and 7 nodes in network namespaces of their own, beside Mosquitto: latency, throughput, cost of a message; 3 minutes
   within='unshare --map-root-user --net'
   speed TestHosts foxmq "$@" ;;
+agreement) ## conditional writes and the handover of a lock on hosts 5 ms apart, beside etcd; 3 minutes
+  within='unshare --map-root-user --net'
+  speed TestAgreement foxmq "$@" ;;
 memory) ## a node's memory for each connection, offline session and retained message; 1 minute
   speed TestMemory foxmq "$@" ;;
 peers) ## one and four nodes beside Mosquitto, Mochi and three NATS servers; 6 minutes

@@ -88,10 +88,22 @@ func (b *broker) mean(file string, field *regexp.Regexp) (sum float64) {
 }
 
 // lan is two Ethernet bridges in the test's network namespace: 10.1.0.0/16 carries the clients' traffic, and 10.2.0.0/16 the traffic
-// between nodes, so that each can be counted.
+// between nodes, so that each can be counted. If that traffic has delay, jitter or loss, a relay replaces the second bridge.
 type lan struct {
-	hosts int // number of hosts so far; no address is used twice, because neighbour caches would remember the old host
+	jitter time.Duration // between the nodes; see link
+	loss   float64       // between the nodes; see link
+	used   int           // number of hosts so far; no address is used twice, because neighbour caches would remember the old host
 }
+
+// link says what happens to each packet between two hosts.
+type link struct {
+	Delay  time.Duration // one way
+	Jitter time.Duration // the most that is added to Delay at random; packets keep their order
+	Loss   float64       // share of the packets that are dropped
+}
+
+// relayVariable is the environment variable that makes the test program run as a relay, and holds the relay's settings.
+const relayVariable = "SPEED_RELAY"
 
 const lanScript = `ip link set lo up
 for net in 1 2; do
@@ -105,7 +117,7 @@ func newLAN(t *testing.T) *lan {
 	check(t, err)
 	for _, i := range interfaces {
 		if i.Flags&net.FlagUp != 0 {
-			t.Fatalf("%s is up, so this is no new network namespace; run make bench OF=hosts", i.Name)
+			t.Fatalf("%s is up, so this is no new network namespace; use make bench", i.Name)
 		}
 	}
 	if out, err := exec.Command("sh", "-ec", lanScript).CombinedOutput(); err != nil {
@@ -114,7 +126,7 @@ func newLAN(t *testing.T) *lan {
 	return &lan{}
 }
 
-// hostScript runs a program in a new network namespace that is connected to both bridges. The program keeps the script's process id,
+// hostScript runs a program in a new network namespace that is connected to both networks. The program keeps the script's process id,
 // and the namespace ends with it.
 const hostScript = `#!/bin/sh
 exec unshare --net sh -ec '
@@ -124,9 +136,15 @@ connect() {
   ip addr add $3/16 dev $1
   ip link set $1 up
 }
+adopt() {
+  nsenter --target $PPID --net ip link set $2 netns $$
+  ip link set $2 name $1
+  ip addr add $3/16 dev $1
+  ip link set $1 txqueuelen 10000 up
+}
 ip link set lo up
 connect clients 1 %s
-connect peers 2 %s
+%s %s
 exec "$@"' host %q "$@"
 `
 
@@ -136,29 +154,43 @@ type host struct {
 	program              string // script that starts the process there
 }
 
-func (l *lan) host(t *testing.T, program string) host {
-	l.hosts++
-	suffix := fmt.Sprintf("%d.%d", l.hosts/250, 1+l.hosts%250)
-	h := host{"10.1." + suffix, "10.2." + suffix, filepath.Join(t.TempDir(), "host.sh")}
-	check(t, os.WriteFile(h.program, fmt.Appendf(nil, hostScript, h.forClients, h.forPeers, program), 0o700))
-	return h
+// hosts makes the hosts of one cluster, with a one-way delay between them. Clients reach them without delay.
+func (l *lan) hosts(t *testing.T, program string, size int, delay time.Duration) (hosts []host) {
+	between := link{delay, l.jitter, l.loss}
+	devices := map[string]string{} // the relay's devices, by the address of their host
+	for range size {
+		l.used++
+		suffix := fmt.Sprintf("%d.%d", l.used/250, 1+l.used%250)
+		h := host{"10.1." + suffix, "10.2." + suffix, filepath.Join(t.TempDir(), "host.sh")}
+		attach := "connect peers 2"
+		if between != (link{}) {
+			devices[h.forPeers] = fmt.Sprint("relay", l.used)
+			attach = "adopt peers " + devices[h.forPeers]
+		}
+		check(t, os.WriteFile(h.program, fmt.Appendf(nil, hostScript, h.forClients, attach, h.forPeers, program), 0o700))
+		hosts = append(hosts, h)
+	}
+	if len(devices) > 0 {
+		startRelay(t, between, devices)
+	}
+	return hosts
 }
 
-// foxmq is a cluster with default settings whose nodes each have a host.
-func (l *lan) foxmq(name, title string, size int) target {
+// foxmq is a cluster whose nodes each have a host. Its settings are the defaults, except for the flags.
+func (l *lan) foxmq(name, title string, size int, flags ...string) target {
 	const token = "the-token-of-a-benchmark"
-	return target{name, title, "log on disk, `flush`", func(t *testing.T, _ time.Duration) (b broker) {
+	return target{name, title, "log on disk, `flush`", func(t *testing.T, delay time.Duration) (b broker) {
 		dir, path := t.TempDir(), *program
 		if path == "" {
 			path = cluster.Binary(t)
 		}
 		var c cluster.Cluster
 		book := []string{"address-book", "from-list", "--output-dir", dir}
-		for i := range size {
-			h := l.host(t, path)
+		for i, h := range l.hosts(t, path, size, delay) {
 			mqtt, admin := h.forClients+":1883", h.forClients+":9883"
-			node := cluster.NewNode(t, dir, cluster.Program{Path: h.program}, "--mqtt-addr", mqtt, "--admin-addr", admin,
-				"--admin-token", token, "--secret-key-file", filepath.Join(dir, fmt.Sprintf("key_%d.pem", i)))
+			key := filepath.Join(dir, fmt.Sprintf("key_%d.pem", i))
+			args := []string{"--mqtt-addr", mqtt, "--admin-addr", admin, "--admin-token", token, "--secret-key-file", key}
+			node := cluster.NewNode(t, dir, cluster.Program{Path: h.program}, append(args, flags...)...)
 			node.MQTT, node.Admin = mqtt, admin
 			c.Nodes, book = append(c.Nodes, node), append(book, h.forPeers+":19793")
 		}
@@ -181,7 +213,7 @@ func (l *lan) foxmq(name, title string, size int) target {
 
 func (l *lan) mosquitto() target {
 	return target{mosquitto.name, mosquitto.title, mosquitto.storage, func(t *testing.T, _ time.Duration) (b broker) {
-		h := l.host(t, mosquittoPath())
+		h := l.hosts(t, mosquittoPath(), 1, 0)[0]
 		// The namespace has no user but root, so Mosquitto must not change to its own.
 		config := strings.Replace(mosquittoConfig, "127.0.0.1", h.forClients, 1) + "user root\n"
 		b.spawn(t, h.forClients+":1883", h.program, "-c", configFile(t, config, 1883))

@@ -5,6 +5,8 @@ package speed
 
 import (
 	"flag"
+	"log"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +28,9 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	if settings := os.Getenv(relayVariable); settings != "" {
+		log.Fatal("relay: ", runRelay(settings))
+	}
 	m.Run()
 	cluster.Cleanup()
 }

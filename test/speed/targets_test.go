@@ -24,7 +24,7 @@ type target struct {
 	name    string
 	title   string
 	storage string // what it persists, and when it syncs
-	// start runs it until the test ends. Only FoxMQ can have a delay between its nodes.
+	// start runs it until the test ends. Only FoxMQ and etcd can have a delay between their nodes.
 	start func(t *testing.T, delay time.Duration) broker
 }
 
@@ -32,6 +32,7 @@ type target struct {
 type broker struct {
 	bench.Broker
 	cluster *cluster.Cluster // nil unless it is FoxMQ
+	etcd    bool             // it speaks gRPC instead of MQTT
 }
 
 // foxmq is a cluster of a program with its default settings.
@@ -136,7 +137,7 @@ func configFile(t *testing.T, format string, args ...any) string {
 	return file
 }
 
-// spawn adds a process that serves MQTT at an address until the test ends.
+// spawn adds a process that serves clients at an address until the test ends.
 func (b *broker) spawn(t *testing.T, addr, path string, args ...string) {
 	var log bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), path, args...)

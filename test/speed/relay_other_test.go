@@ -1,0 +1,14 @@
+//go:build !linux
+
+package speed
+
+import (
+	"errors"
+	"testing"
+)
+
+func startRelay(t *testing.T, _ link, _ map[string]string) {
+	t.Fatal("delay, jitter and loss between hosts need Linux")
+}
+
+func runRelay(string) error { return errors.ErrUnsupported }
