@@ -65,21 +65,33 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	defer timeout.Stop()
 	poll := time.NewTicker(quorumPoll)
 	defer poll.Stop()
-	for {
+	for c.ctx.Err() == nil && !h.isAdmitted() {
 		if c.expiry == 0 && c.broker.config.State.Stalled() && h.startClean(cmd) {
 			c.broker.admitUnordered(c, cmd)
 		}
 		select {
 		case <-h.admitted:
-			return nil
 		case <-c.ctx.Done():
-			return errRefused
-		case <-timeout.C:
-			c.broker.counters.connectTimeouts.Add(1)
-			c.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})
-			return errRefused
 		case <-poll.C:
+		case <-timeout.C:
+			if !h.isAdmitted() {
+				c.broker.counters.connectTimeouts.Add(1)
+				c.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})
+			}
 		}
+	}
+	if !h.isAdmitted() { // a client whose CONNACK is queued counts as connected even if it is closed at once, or its will would be dropped
+		return errRefused
+	}
+	return nil
+}
+
+func (h *handshake) isAdmitted() bool {
+	select {
+	case <-h.admitted:
+		return true
+	default:
+		return false
 	}
 }
 

@@ -38,6 +38,7 @@ type fakeStream struct {
 	quorum  bool
 	sealed  bool // what waits has gone into events
 	stopped bool
+	lag     time.Duration // how long Stalled takes, as on a busy machine
 }
 
 type transaction struct {
@@ -138,8 +139,10 @@ func (s *fakeStream) Do(f func(*replica.Machine)) error {
 // Stalled implements broker.State.
 func (s *fakeStream) Stalled() bool {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.quorum
+	stalled, lag := !s.quorum, s.lag
+	s.mu.Unlock()
+	time.Sleep(lag)
+	return stalled
 }
 
 // Idle implements broker.State.

@@ -57,6 +57,24 @@ func TestWhenTheWillGoes(t *testing.T) {
 	}
 }
 
+// On a busy machine the handshake may wake only when the CONNECT is applied and its time has run out too. Which of the two it sees first
+// is random, so the test is repeated.
+func TestAClientThatHasItsConnackKeepsItsWill(t *testing.T) {
+	for range 20 {
+		play(t, broker.Config{ConnectTimeout: time.Second}, func(k *kit) {
+			sub := k.join("heir", mqtt.V5)
+			sub.subscribe("will")
+			k.stream.set(func() { k.stream.lag = 2 * time.Second })
+			p := k.join("mortal", mqtt.V5, withWill("will"))
+			k.stream.set(func() { k.stream.lag = 0 })
+			time.Sleep(3 * time.Second)
+			p.gets()
+			p.hangUp()
+			sub.gets(`PUBLISH will "gone" q1 #1`)
+		})
+	}
+}
+
 func TestADeniedWill(t *testing.T) {
 	play(t, broker.Config{Permissions: reserved}, func(k *kit) {
 		for _, v := range versions {
