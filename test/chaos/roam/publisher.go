@@ -9,8 +9,9 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
-// window is the maximum number of unacknowledged messages of one publisher.
-const window = 64
+// A publisher waits while it has window unacknowledged messages, or windowBytes of them. So a slow machine gets less load, instead of
+// ever more messages that are sent again.
+const window, windowBytes = 64, 256 << 10
 
 // Publisher publishes numbered messages at all QoS levels. After a reconnect it sends the unacknowledged ones again. Package verdict, which
 // checks the results, identifies each publisher by a number.
@@ -105,7 +106,7 @@ func (p *Publisher) resend(l *link) bool {
 
 // publish sends the next message, unless too many are unacknowledged. It returns false if the connection has failed.
 func (p *Publisher) publish(l *link) bool {
-	if len(p.inFlight) >= window {
+	if len(p.inFlight) >= window || len(p.inFlight)*p.cfg.Load.Size >= windowBytes {
 		return true
 	}
 	p.mu.Lock()
