@@ -3,6 +3,7 @@ package foxmq_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/lone"
 )
@@ -99,10 +102,13 @@ func TestUpdateReturnsWhatItCannotRetry(t *testing.T) {
 }
 
 func TestUpdateDropsStoredInstructions(t *testing.T) {
-	kept := foxmq.Property{Name: "unit", Value: "m"}
-	stored := foxmq.Message{Properties: []foxmq.Property{{Name: "foxmq-delay", Value: "1h"}, kept, {Name: "foxmq-if", Value: "absent"}}}
-	if got := foxmq.WithoutInstructions(stored).Properties; len(got) != 1 || got[0] != kept {
-		t.Errorf("got %+v", got)
+	nodes, ctx := foxmqtest.Start(t, 1), kit.Context(t)
+	c := nodes.Client(0)
+	stored := mqtt.UserProperties(nil).Add("foxmq-delay", "1h").Add("unit", "m").Add("foxmq-if", "absent")
+	kit.Must(t, nodes.Server(0).PublishUnchecked(ctx, replica.Message{Topic: "a", Payload: []byte("1"), Properties: stored, Retain: true}))
+	must(c.Update(ctx, "a", increment))
+	if r := must(c.Get(ctx, "a")); string(r.Payload) != "2" || !slices.Equal(r.Properties, []foxmq.Property{{Name: "unit", Value: "m"}}) {
+		t.Errorf("got %q with %+v", r.Payload, r.Properties)
 	}
 }
 

@@ -1,6 +1,11 @@
 package foxmq
 
-import "github.com/foxmq/foxmq/internal/replica"
+import (
+	"context"
+
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
 
 // NewClient is for tests of a client that outlives its server.
 var NewClient = newClient
@@ -16,5 +21,11 @@ func (s *Server) HoldApplier(release <-chan struct{}) {
 // DialAs connects a client from NewClient with a server.
 var DialAs = (*Server).dial
 
-// WithoutInstructions is tested by itself, since only an earlier release can store such a message.
-var WithoutInstructions = withoutInstructions
+// PublishUnchecked publishes a message without the broker's checks, so that it can have what only an earlier release would store.
+func (s *Server) PublishUnchecked(ctx context.Context, m replica.Message) error {
+	const connection = 1 << 40 // a number that the broker does not reach
+	i, _, _ := s.instance()
+	_, err := i.broker.Order(ctx, fair.Key{}, &replica.Connect{Connection: connection, ClientID: "unchecked", Clean: true},
+		&replica.Publish{Connection: connection, Message: m}, &replica.End{Connection: connection})
+	return err
+}

@@ -33,6 +33,7 @@ func TestAllLosePowerUnsynced(t *testing.T) {
 			synced := d.applied()
 			d.awaitSync()
 			d.awaitMore(200, d.all()...)
+			d.awaitUnsynced(d.all()...)
 			d.cutPower(d.all()...)
 			end()
 			d.boot(d.all()...)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -247,4 +248,12 @@ func (d *durable) moveLog(i int) {
 	if err := errors.Join(err, files.SyncDir(to), files.SyncDir(from)); err != nil {
 		d.t.Fatal(err)
 	}
+}
+
+// awaitUnsynced waits until each of the members has written something that a loss of power can take.
+func (d *durable) awaitUnsynced(members ...int) {
+	d.t.Helper()
+	eventually(d.t, "the logs have unsynced bytes", func() bool {
+		return !slices.ContainsFunc(members, func(i int) bool { return d.stores[i].Stats().Log.Unsynced == 0 })
+	})
 }

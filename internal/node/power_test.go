@@ -41,6 +41,7 @@ func TestSomeLosePower(t *testing.T) {
 			end := d.publish(life, d.all()...)
 			d.awaitMore(200, d.all()...)
 			losers := []int{life % 7, (life + 3) % 7}
+			d.awaitUnsynced(losers...)
 			applied := d.cutPower(losers...)
 			var others []int
 			for i, m := range d.members {

@@ -76,7 +76,7 @@ func (s *storm) watchHandOver(leaving *host, next []*host) {
 // watchRise checks that the old program can no longer open any member's data when the first node rises above its level. The storm's
 // faults must have been drawn.
 func (s *storm) watchRise(old uint64) {
-	line := fmt.Sprint(levelRaised, `" target=foxmq::node level=`, level.Highest) // a wiped node also logs the earlier rise again
+	line := fmt.Sprint(raisedTo, level.Highest) // a wiped node also logs the earlier rise again
 	s.afterLogged(line, func() {
 		for _, h := range s.present() {
 			if store.CheckVersion(h.dataDir(), old) == nil && !slices.Contains(s.forgetful, h) {

@@ -47,6 +47,7 @@ const (
 	equivocation   = "equivocation: member signed two events"
 	epochBegun     = "epoch begun"
 	levelRaised    = "machine level raised"
+	raisedTo       = levelRaised + `" target=foxmq::node level=`
 	membersChanged = "members changed"
 )
 
@@ -82,6 +83,9 @@ func (n *nodeLog) Write(p []byte) (int, error) {
 		if strings.Contains(line, text) {
 			l.errorf("%s has logged: %s", n.host, line)
 		}
+	}
+	if strings.Contains(line, levelRaised) && !strings.Contains(line, raisedTo) {
+		l.errorf("watchRise would miss this line: %s", line)
 	}
 	if strings.Contains(line, equivocation) {
 		_, field, _ := strings.Cut(line, " member=")

@@ -326,7 +326,7 @@ func (s *storm) idle() {
 	case lot < 210:
 		lasts = between(s.rng, time.Hour, 2*time.Hour)
 	}
-	if lasts > 0 {
+	if lasts >= time.Hour {
 		c.removeBridge()
 	}
 	s.logf("idle for %v", lasts)

@@ -122,6 +122,7 @@ func (a *agent) read(key string) {
 
 // publish publishes a retained message. After a lost connection it usually sends the message again, for at most a minute.
 func (a *agent) publish(draft Op) *Op {
+	draft.Late = draft.Token != 0 && a.believed == nil
 	op, name, value := a.begin(draft), "foxmq-if", cmp.Or(draft.If, fmt.Sprint("claim ", draft.Token, " ", draft.Key))
 	if op.Value = fmt.Sprintf("%x", a.rng.Uint64()); op.Kind == timer {
 		name, value = "foxmq-delay", op.Delay.String()

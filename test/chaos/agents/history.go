@@ -29,6 +29,7 @@ type Op struct {
 	Call, Return, Delay, Until    time.Duration
 	Token                         uint64
 	Failed                        bool
+	Late                          bool // a fenced publish from a later connection than the one that got the token
 }
 
 // History holds all that a group has done and seen.
@@ -50,6 +51,8 @@ func (h *History) Check(floor uint64, skew time.Duration) []string {
 				h.Faults = append(h.Faults, fmt.Sprintf("two holders: %+v and %+v", holder, *op))
 			case op.Until > op.Return:
 				holder = *op
+			case op.Late && (delivered || op.Return != never && !op.Failed):
+				h.Faults = append(h.Faults, fmt.Sprintf("published with a lost claim: %+v", *op))
 			case delivered && op.Failed:
 				h.Faults = append(h.Faults, fmt.Sprintf("refused but published: %+v", *op))
 			case delivered && op.Kind == timer && seen.Return+skew < op.Call+op.Delay:

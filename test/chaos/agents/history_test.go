@@ -17,6 +17,8 @@ func TestCheck(t *testing.T) {
 	lost := Op{Kind: write, If: absent, Value: "b", Version: "7", Failed: true}
 	held, released := Op{Kind: grant, Token: 5, Until: 10}, Op{Kind: release, Token: 5}
 	next, fenced := Op{Kind: grant, Token: 6, Until: 30}, Op{Kind: write, Token: 5, Value: "f", Version: "9"}
+	late := fenced
+	late.Late = true
 	for _, test := range []struct {
 		name string
 		ops  []*Op
@@ -35,6 +37,7 @@ func TestCheck(t *testing.T) {
 		{"handover without release", []*Op{at(1, 2, held), at(20, 21, released), at(1, 12, next)}, "", "not linearizable"},
 		{"handover within the lease", []*Op{at(1, 2, held), at(1, never, released), at(1, 9, next)}, "", "two holders"},
 		{"old token", []*Op{at(1, 2, held), at(1, never, released), at(1, 12, next), at(13, 14, fenced)}, "", "not linearizable"},
+		{"token of an earlier connection", []*Op{at(1, 2, held), at(1, 14, released), at(13, 14, late)}, "", "published with a lost claim"},
 		{"repeated token", []*Op{at(1, 2, held), at(10, 11, released), at(12, 13, held)}, "", "not linearizable"},
 		{"token below the floor", []*Op{at(1, 2, Op{Kind: grant, Token: 4})}, "", "not linearizable"},
 		{"timer", []*Op{at(1, 2, Op{Kind: timer, Value: "a", Delay: 4}), at(3, 4, readNothing), at(6, 7, readFirst)}, "a", ""},
