@@ -2,7 +2,6 @@ package agreement_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -93,45 +92,4 @@ func TestALostQuorumDoesNotFireAWatchdog(t *testing.T) {
 	if m := nextPublish(watcher); string(m.Payload) != "refreshed" {
 		t.Errorf("the timer %q has fired", m.Payload)
 	}
-}
-
-// The test logs how long another client waits meanwhile.
-func TestManyTimersFallDueTogether(t *testing.T) {
-	timers, lead := 5000, 2*time.Second
-	if os.Getenv("FOXMQ_LONG") != "" {
-		timers, lead = 1_000_000, 40*time.Second
-	}
-	c := foxmqtest.Start(t, 1)
-	setter, other := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true}), kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
-	reader := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
-	reader.Subscribe("t", 0)
-	due := time.Now().Add(lead)
-	m := &mqtt.Publish{Topic: "t", Payload: []byte("x"), Forward: mqtt.UserProperties(nil).Add("foxmq-at", due.Format(time.RFC3339Nano))}
-	for range timers / 1000 {
-		setter.MustSend(slices.Repeat([]mqtt.Packet{m}, 1000)...)
-		setter.Expect("PUBACK", &mqtt.Publish{Topic: "sync", QoS: 1, PacketID: 1})
-	}
-	t.Logf("all are set %v before they are due", time.Until(due))
-	time.Sleep(time.Until(due))
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		for i := 0; i < timers && err == nil; i++ {
-			_, err = reader.Next()
-		}
-		done <- err
-	}()
-	var waits []time.Duration
-	for len(waits) == 0 || len(done) == 0 {
-		start := time.Now()
-		other.Expect("PUBACK", &mqtt.Publish{Topic: "other", QoS: 1, PacketID: 1})
-		waits = append(waits, time.Since(start))
-		time.Sleep(5 * time.Millisecond)
-	}
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	reader.Expect("PINGRESP", &mqtt.Pingreq{}) // no timer has come twice
-	slices.Sort(waits)
-	t.Logf("publishing took %v; waits: median %v, 99%% %v, longest %v", time.Since(due), waits[len(waits)/2], waits[len(waits)*99/100], slices.Max(waits))
 }

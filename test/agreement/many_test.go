@@ -1,0 +1,190 @@
+package agreement_test
+
+// These tests use many timers, claims and clients, and log how long another client waits meanwhile. With FOXMQ_LONG they use as many as
+// docs/reference/agreement.md names.
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/test/kit"
+	"github.com/foxmq/foxmq/test/lone"
+)
+
+var long = os.Getenv("FOXMQ_LONG") != ""
+
+func newClient(t *testing.T, n *lone.Node) *kit.Raw {
+	return kit.Connect(t, n.Addr, mqtt.Connect{CleanStart: true})
+}
+
+// bystander is a client that uses none of the features.
+type bystander struct {
+	*kit.Raw
+	t *testing.T
+}
+
+// during runs the jobs together. Meanwhile it publishes, and logs how long the acknowledgements take.
+func (b bystander) during(what string, jobs ...func() error) {
+	b.t.Helper()
+	var running errgroup.Group
+	for _, job := range jobs {
+		running.Go(job)
+	}
+	began, done := time.Now(), make(chan error, 1)
+	go func() { done <- running.Wait() }()
+	var waits []time.Duration
+	for len(waits) == 0 || len(done) == 0 {
+		start := time.Now()
+		b.Expect("PUBACK", &mqtt.Publish{Topic: "other", QoS: 1, PacketID: 1})
+		waits = append(waits, time.Since(start))
+		time.Sleep(5 * time.Millisecond)
+	}
+	if err := <-done; err != nil {
+		b.t.Fatalf("%s: %v", what, err)
+	}
+	slices.Sort(waits)
+	b.t.Logf("%s took %v; waits: median %v, 99%% %v, longest %v", what, time.Since(began), waits[len(waits)/2], waits[len(waits)*99/100],
+		slices.Max(waits))
+}
+
+// reads returns a job that reads until messages have come on so many different topics with the prefix. All must be empty, or none.
+func reads(r *kit.Raw, prefix string, count int, empty bool) func() error {
+	return func() error {
+		for seen := map[string]bool{}; len(seen) < count; {
+			p, err := r.Next()
+			if err != nil {
+				return fmt.Errorf("after %d of %d topics: %w", len(seen), count, err)
+			}
+			if m, ok := p.(*mqtt.Publish); ok && strings.HasPrefix(m.Topic, prefix) {
+				if seen[m.Topic] || (len(m.Payload) == 0) != empty {
+					return fmt.Errorf("unexpected message %q on %s", m.Payload, m.Topic)
+				}
+				seen[m.Topic] = true
+			}
+		}
+		return nil
+	}
+}
+
+// subscribe sends a SUBSCRIBE, and does not read the answer.
+func subscribe(r *kit.Raw, filter string) {
+	r.MustSend(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}})
+}
+
+func TestManyTimersFallDueTogether(t *testing.T) {
+	timers, lead := 5000, 2*time.Second
+	if long {
+		timers, lead = 1_000_000, 40*time.Second
+	}
+	n := lone.StartRisen(t)
+	setter, reader := newClient(t, n), newClient(t, n)
+	reader.Subscribe("t", 0)
+	other, due := bystander{newClient(t, n), t}, time.Now().Add(lead)
+	m := &mqtt.Publish{Topic: "t", Payload: []byte("x"), Forward: mqtt.UserProperties(nil).Add("foxmq-at", due.Format(time.RFC3339Nano))}
+	batch := append(slices.Repeat([]mqtt.Packet{m}, 1000), &mqtt.Publish{Topic: "sync", QoS: 1, PacketID: 1})
+	other.during("setting", func() (err error) {
+		for i := 0; i < timers/1000 && err == nil; i++ {
+			if err = setter.Send(batch...); err == nil {
+				_, err = setter.Next()
+			}
+		}
+		return err
+	})
+	time.Sleep(time.Until(due))
+	other.during("publishing", func() (err error) {
+		for i := 0; i < timers && err == nil; i++ {
+			_, err = reader.Next()
+		}
+		return err
+	})
+	reader.Expect("PINGRESP", &mqtt.Pingreq{}) // no timer has come twice
+}
+
+func TestManyClaims(t *testing.T) {
+	clients, each := 10, 100
+	if long {
+		clients, each = 1000, 100
+	}
+	const holders = topic.HolderPrefix
+	n := lone.StartRisen(t)
+	other, early, late := bystander{newClient(t, n), t}, newClient(t, n), newClient(t, n)
+	subscribe(early, holders+"#")
+	early.Expect("SUBACK 00")
+	all := make(crowd, clients)
+	other.during("claiming", reads(early, holders, clients*each, false), all.connect(t, n, func(number int, p *kit.Peer) error {
+		for i := range each {
+			if err := p.Send(claimPacket(fmt.Sprint(number, "/", i))); err != nil {
+				return err
+			}
+			if _, err := awaitClaim(p, "held"); err != nil {
+				return err
+			}
+		}
+		return nil
+	}))
+	subscribe(late, holders+"#")
+	other.during("listing", reads(late, holders, clients*each, false))
+	other.during("leaving", all.leave, reads(early, holders, clients*each, true), reads(late, holders, clients*each, true))
+}
+
+func TestPresenceOfManyClients(t *testing.T) {
+	clients := 500
+	if long {
+		clients = 100_000
+	}
+	n, present := lone.StartRisen(t), topic.Presence(crowdID)
+	other, early, late := bystander{newClient(t, n), t}, newClient(t, n), newClient(t, n)
+	subscribe(early, topic.PresencePrefix+"#")
+	early.Expect("SUBACK 00")
+	all := make(crowd, clients)
+	other.during("connecting", reads(early, present, clients, false), all.connect(t, n, func(int, *kit.Peer) error { return nil }))
+	subscribe(late, topic.PresencePrefix+"#")
+	other.during("listing", reads(late, present, clients, false))
+	other.during("leaving", all.leave, reads(early, present, clients, true), reads(late, present, clients, true))
+}
+
+// crowd is many clients. They connect as programs do, since others count against the limit on open files.
+type crowd []*kit.Peer
+
+// crowdID begins the client IDs of a crowd.
+const crowdID = "$foxmq/crowd-"
+
+// connect returns a job that connects all clients, some at a time, and calls then for each.
+func (c crowd) connect(t *testing.T, n *lone.Node, then func(number int, p *kit.Peer) error) func() error {
+	return func() error {
+		var connecting errgroup.Group
+		connecting.SetLimit(64)
+		for i := range c {
+			connecting.Go(func() error {
+				conn, err := n.Dial(t.Context(), "crowd")
+				if err != nil {
+					return err
+				}
+				p, ack, err := kit.EnterThrough(conn, &mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(crowdID, i), CleanStart: true})
+				if err != nil || ack.Code.Failed() {
+					return errors.Join(err, fmt.Errorf("client %d gets %+v", i, ack))
+				}
+				c[i] = p
+				return then(i, p)
+			})
+		}
+		return connecting.Wait()
+	}
+}
+
+// leave closes all connections at once.
+func (c crowd) leave() error {
+	for _, p := range c {
+		p.Close()
+	}
+	return nil
+}
