@@ -69,7 +69,7 @@ func (d *decoder) setQuota() *SetQuota {
 	return c
 }
 
-func (c *SetQuota) apply(m *Machine) Outcome {
+func (c *SetQuota) apply(m *Machine, _ *Result) Outcome {
 	a := m.accounts.pin(Holder{UserHolder, c.User})
 	defer m.accounts.unpin(a)
 	q := cmp.Or(a.quota, &quota{user: c.User, limits: AllAmounts(NoQuota)})
@@ -99,7 +99,7 @@ func (q *quota) appendValue(dst []byte) []byte { return appendQuota(dst, q.user,
 
 func (l *loader) quota() record {
 	c, m := l.decoder.setQuota(), l.machine
-	if l.decoder.Err != nil || !l.check(c.apply(m) == Applied, "too many quotas") {
+	if l.decoder.Err != nil || !l.check(c.apply(m, nil) == Applied, "too many quotas") {
 		return nil
 	}
 	a := m.accounts.byHolder[Holder{UserHolder, c.User}]

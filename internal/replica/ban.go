@@ -172,7 +172,7 @@ func (s *bans) first() *ban {
 	return s.ending[0]
 }
 
-func (m *Machine) ban(c *Ban, res *Result) Outcome {
+func (c *Ban) apply(m *Machine, res *Result) Outcome {
 	if m.bans.byTarget[c.Target] == nil && len(m.bans.byTarget) >= m.limits.Bans {
 		m.counts.BansRefused++
 		return Full
@@ -186,7 +186,7 @@ func (m *Machine) ban(c *Ban, res *Result) Outcome {
 	return Applied
 }
 
-func (m *Machine) unban(c *Unban, res *Result) Outcome {
+func (c *Unban) apply(m *Machine, res *Result) Outcome {
 	b := m.bans.byTarget[c.Target]
 	if b == nil {
 		return Unknown

@@ -7,11 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// bridgeCommand is a command that concerns bridges. The outcome is Unknown if it names a bridge that does not exist.
-type bridgeCommand interface {
-	Command
-	apply(m *Machine, res *Result) Outcome
-}
+// The outcome of a command is Unknown if it names a bridge that does not exist.
 
 // SetBridges replaces all bridges. It is an operator's command. A bridge whose name is still listed keeps its owner, position and offsets.
 // A new bridge starts to send at the next index of the stream.

@@ -182,23 +182,23 @@ func appendAscending(dst []byte, list []uint64) []byte {
 }
 
 // Append implements Command.
-func (b *Ban) Append(dst []byte) []byte {
-	dst = b.Target.appendTarget(append(dst, kindBan))
-	dst = binary.AppendUvarint(dst, uint64(b.Seconds))
-	return appendString(dst, b.Reason)
+func (c *Ban) Append(dst []byte) []byte {
+	dst = c.Target.appendTarget(append(dst, kindBan))
+	dst = binary.AppendUvarint(dst, uint64(c.Seconds))
+	return appendString(dst, c.Reason)
 }
 
 // Append implements Command.
-func (u *Unban) Append(dst []byte) []byte { return u.Target.appendTarget(append(dst, kindUnban)) }
+func (c *Unban) Append(dst []byte) []byte { return c.Target.appendTarget(append(dst, kindUnban)) }
 
 func (t *BanTarget) appendTarget(dst []byte) []byte {
 	return appendString(append(dst, byte(t.Kind)), t.Value)
 }
 
 // Append implements Command.
-func (s *Suspect) Append(dst []byte) []byte {
-	dst = append(dst, kindSuspect, bit(s.Withdraw, suspectWithdraw))
-	return appendNumbers(dst, uint64(s.Member), s.Incarnation)
+func (c *Suspect) Append(dst []byte) []byte {
+	dst = append(dst, kindSuspect, bit(c.Withdraw, suspectWithdraw))
+	return appendNumbers(dst, uint64(c.Member), c.Incarnation)
 }
 
 // Append implements Command.

@@ -59,8 +59,8 @@ type partial struct {
 	pieces  []*storedPiece
 }
 
-// piece collects a piece, and executes the command if that completes it.
-func (m *Machine) piece(p *Piece, res *Result) Outcome {
+// apply collects the piece, and executes the command if that completes it.
+func (p *Piece) apply(m *Machine, res *Result) Outcome {
 	n := m.members.nodes[res.Node]
 	if m.collect(n, p) == nil {
 		return Stale

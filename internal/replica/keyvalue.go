@@ -39,10 +39,10 @@ const Always = math.MaxUint64
 func (*Put) connection() uint64 { return 0 }
 
 // Append implements Command.
-func (p *Put) Append(dst []byte) []byte {
-	dst = appendString(append(dst, kindPut), p.Key)
-	dst = binary.AppendUvarint(dst, p.If+1) // Always becomes 0
-	return append(dst, p.Value...)
+func (c *Put) Append(dst []byte) []byte {
+	dst = appendString(append(dst, kindPut), c.Key)
+	dst = binary.AppendUvarint(dst, c.If+1) // Always becomes 0
+	return append(dst, c.Value...)
 }
 
 func (d *decoder) put() *Put {
@@ -119,7 +119,7 @@ func (s *keyValues) remove(e *storedKeyValue) {
 	s.changes.drop(e)
 }
 
-func (m *Machine) put(c *Put, res *Result) Outcome {
+func (c *Put) apply(m *Machine, res *Result) Outcome {
 	old := m.keyValues.byKey[c.Key]
 	switch {
 	case old == nil && (c.If != 0 && c.If != Always || len(c.Value) == 0):

@@ -186,37 +186,24 @@ func (m *Machine) execute(cmd Command, res *Result) Outcome {
 	return Invalid // a second CONNECT on the same connection
 }
 
+// standalone is a command that belongs to no connection, and applies itself.
+type standalone interface {
+	apply(m *Machine, res *Result) Outcome
+}
+
 // executeWithoutSession executes a command that has no live connection.
 func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	switch c := cmd.(type) {
 	case *Connect:
 		return m.connect(c, res)
-	case *Ban:
-		return m.ban(c, res)
-	case *Unban:
-		return m.unban(c, res)
-	case *Disconnect:
-		return m.dismiss(c, res)
-	case *Put:
-		return m.put(c, res)
-	case bridgeCommand:
+	case standalone:
 		return c.apply(m, res)
-	case *SetQueue:
-		return c.apply(m)
-	case *RemoveQueue:
-		return c.apply(m)
-	case *SetQuota:
-		return c.apply(m)
 	case *CancelTimer:
 		return m.cancelTimer(m.timers.byID[c.ID])
-	case *Suspect:
-		return m.suspect(c, res)
 	case *Approve:
 		return m.updatePoll(m.poll.Approve(m.members.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
 	case *Confirm:
 		return m.updatePoll(m.poll.Confirm(m.members.list, c.List, &c.Promise, m.Time()))
-	case *Piece:
-		return m.piece(c, res)
 	case *Rise:
 		return m.rise(c)
 	case *Publish:

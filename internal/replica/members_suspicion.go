@@ -2,9 +2,9 @@ package replica
 
 import "slices"
 
-// suspect records or withdraws the submitter's suspicion that another member is down. If a supermajority suspects a
+// apply records or withdraws the submitter's suspicion that another member is down. If a supermajority suspects a
 // member at the same time, it is declared dead.
-func (m *Machine) suspect(c *Suspect, res *Result) Outcome {
+func (c *Suspect) apply(m *Machine, res *Result) Outcome {
 	if m.members.list.Slot(c.Member) < 0 || c.Member == res.Node {
 		return Invalid
 	}

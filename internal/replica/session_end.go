@@ -183,8 +183,8 @@ func (d *decoder) disconnect() *Disconnect {
 	return c
 }
 
-// dismiss ends the client's connection as if its node had died, so the will is published.
-func (m *Machine) dismiss(c *Disconnect, res *Result) Outcome {
+// apply ends the client's connection as if its node had died, so the will is published.
+func (c *Disconnect) apply(m *Machine, res *Result) Outcome {
 	s := m.sessions.byClient[c.ClientID]
 	if s == nil || !s.connected && !c.EndSession {
 		return Unknown

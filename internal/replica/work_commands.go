@@ -32,7 +32,7 @@ type RemoveQueue struct {
 func (*SetQueue) connection() uint64    { return 0 }
 func (*RemoveQueue) connection() uint64 { return 0 }
 
-func (c *SetQueue) apply(m *Machine) Outcome {
+func (c *SetQueue) apply(m *Machine, _ *Result) Outcome {
 	// Each queue that an operator creates is charged to its own account. With one account for all of them, a user who fills one queue would
 	// use up the share of the others.
 	q, operator := m.work.byName[c.Name], m.accounts.pin(Holder{OperatorHolder, c.Name})
@@ -66,7 +66,7 @@ func (c *SetQueue) apply(m *Machine) Outcome {
 	return Applied
 }
 
-func (c *RemoveQueue) apply(m *Machine) Outcome {
+func (c *RemoveQueue) apply(m *Machine, _ *Result) Outcome {
 	switch l := m.work.lane(c.Name); {
 	case l == nil:
 		return Unknown
