@@ -121,7 +121,7 @@ type bans struct {
 type ban struct {
 	recordState
 	*BanEntry
-	heapIndex int // index in bans.ending; valid only if the ban expires
+	heapPlace // in bans.ending; valid only if the ban expires
 }
 
 func (b *ban) ends() bool { return b.Until != math.MaxInt64 }
@@ -133,9 +133,6 @@ func (b *ban) Before(other *ban) bool {
 	}
 	return b.Index < other.Index
 }
-
-// Moved implements container.Item.
-func (b *ban) Moved(index int) { b.heapIndex = index }
 
 // put adds a ban, replacing an older one of the same target, and returns it.
 func (s *bans) put(e *BanEntry) *ban {

@@ -54,7 +54,7 @@ type ticket struct {
 	index     uint64 // the index at which it got the token
 	since     int64  // the consensus time of that index
 	until     int64  // when a lapsed ticket is removed, on the running clock; 0 if it has not lapsed
-	heapIndex int    // in claimTable.lapsed
+	heapPlace        // in claimTable.lapsed
 }
 
 // claimant is a connection that has tickets. It outlives the connection while they are lapsed.

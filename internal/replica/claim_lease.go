@@ -37,9 +37,6 @@ func (t *ticket) Before(other *ticket) bool {
 	return t.until < other.until || t.until == other.until && t.serial < other.serial
 }
 
-// Moved implements container.Item.
-func (t *ticket) Moved(index int) { t.heapIndex = index }
-
 // surelyAfter returns a time on the running clock that is at least the given duration away, even if consensus time jumps forward once.
 func (m *Machine) surelyAfter(d time.Duration) int64 {
 	wait := int64(d) + beatSlack

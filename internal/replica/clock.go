@@ -48,7 +48,7 @@ type timer struct {
 	at        int64 // ns since 1970
 	ends      bool  // the timer ends the session; if false, it publishes the session's will
 	urgent    bool  // a client may be waiting for the effect
-	heapIndex int   // index in the schedule
+	heapPlace       // in the schedule
 }
 
 // Before orders timers by time, then the older session first, then a session's will before its end. A nil timer comes last.
@@ -65,15 +65,13 @@ func (t *timer) Before(other *timer) bool {
 	}
 }
 
+// heapPlace holds the index of an item in its heap.
+type heapPlace struct{ heapIndex int }
+
 // Moved implements container.Item.
-func (t *timer) Moved(index int) { t.heapIndex = index }
+func (p *heapPlace) Moved(index int) { p.heapIndex = index }
 
 type schedule = container.Heap[*timer]
-
-func (t *timer) start(in *schedule) {
-	t.in = in
-	in.Push(t)
-}
 
 // stop removes the timer from its schedule, if it is in one.
 func (t *timer) stop() {
@@ -101,11 +99,11 @@ func after(time int64, seconds uint32) int64 {
 }
 
 func (all *sessions) startTimer(t *timer) {
+	t.in = &all.otherTimers
 	if t.urgent {
-		t.start(&all.urgentTimers)
-	} else {
-		t.start(&all.otherTimers)
+		t.in = &all.urgentTimers
 	}
+	t.in.Push(t)
 }
 
 // runTimers runs the timers that have expired by the state machine's time, in order.

@@ -38,15 +38,12 @@ type retainedEntry struct {
 	recordState
 	Retained
 	account   *account
-	heapIndex int   // index in retained.expiring; valid only if the message expires
+	heapPlace       // in retained.expiring; valid only if the message expires
 	body      *body // the copy for session queues (see bodyOf); nil unless it was sent to a new subscription below level.Queues
 }
 
 // Before implements container.Item.
 func (e *retainedEntry) Before(other *retainedEntry) bool { return e.deadline() < other.deadline() }
-
-// Moved implements container.Item.
-func (e *retainedEntry) Moved(index int) { e.heapIndex = index }
 
 // growth returns how much the store grows if the message replaces the entry old, which may be nil.
 func (r *Retained) growth(old *retainedEntry) (count, bytes int) {

@@ -79,7 +79,7 @@ type delayed struct {
 	node      int   // the member that submitted it
 	address   netip.Addr
 	message   *Message // has a Sender
-	heapIndex int      // in line.waiting
+	heapPlace          // in line.waiting
 }
 
 func (t *delayed) size() int { return t.message.size() + len(t.name) + timerOverhead }
@@ -89,14 +89,11 @@ func (t *delayed) Before(other *delayed) bool {
 	return t.at < other.at || t.at == other.at && t.id < other.id
 }
 
-// Moved implements container.Item.
-func (t *delayed) Moved(index int) { t.heapIndex = index }
-
 // timerLine holds the timers of one namespace. A line in timers.next is never empty.
 type timerLine struct {
 	namespace
 	waiting   container.Heap[*delayed]
-	heapIndex int // in timers.next
+	heapPlace // in timers.next
 }
 
 // Before implements container.Item. Lines fire by deadline. While the budget is exhausted they take turns: a line that has just fired
@@ -108,9 +105,6 @@ func (l *timerLine) Before(other *timerLine) bool {
 	}
 	return a.Before(b)
 }
-
-// Moved implements container.Item.
-func (l *timerLine) Moved(index int) { l.heapIndex = index }
 
 // followTimer sets or cancels a timer for a session's message, or refuses that without any effect. A full work queue refuses only a new
 // timer of a connected client: a will's client cannot be told, and a watchdog would fire if its replacement were refused.
