@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -22,19 +23,12 @@ const (
 	BanAddress                    // the address that the client connects from, or a prefix of it
 )
 
-var banKinds = map[BanKind]string{BanClient: "client", BanUser: "user", BanAddress: "address"}
+var banKinds = [256]string{BanClient: "client", BanUser: "user", BanAddress: "address"}
 
 func (k BanKind) String() string { return banKinds[k] }
 
 // ParseBanKind returns the kind with the given name, or 0 if there is none.
-func ParseBanKind(name string) BanKind {
-	for kind, is := range banKinds {
-		if is == name {
-			return kind
-		}
-	}
-	return 0
-}
+func ParseBanKind(name string) BanKind { return BanKind(max(0, slices.Index(banKinds[:], name))) }
 
 // Maximum lengths of a ban's value and reason, in bytes.
 const (

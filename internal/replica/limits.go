@@ -86,17 +86,13 @@ const freeClientID = 256
 
 // cost returns the size of the session that counts towards Limits.SessionBytes: its will, and the bytes of its client ID and user name
 // beyond freeClientID.
-func (s *session) cost() int {
-	return sessionCost(s.client, s.will) + userCost(s.user) + s.willInstructions.Size()
-}
+func (s *session) cost() int { return sessionCost(s.client, s.user, s.will, s.willInstructions) }
 
 // cost returns the cost of the session after the CONNECT.
-func (c *Connect) cost() int {
-	return sessionCost(c.ClientID, c.Will) + userCost(c.User) + c.WillInstructions.Size()
-}
+func (c *Connect) cost() int { return sessionCost(c.ClientID, c.User, c.Will, c.WillInstructions) }
 
-func sessionCost(client string, will *Message) int {
-	cost := max(0, len(client)-freeClientID)
+func sessionCost(client, user string, will *Message, in *Instructions) int {
+	cost := max(0, len(client)-freeClientID) + max(0, len(user)-freeClientID) + in.Size()
 	if will != nil {
 		cost += will.size()
 	}
@@ -201,6 +197,3 @@ func oneIf(b bool) int {
 	}
 	return 0
 }
-
-// userCost returns the bytes of a user name that count towards Limits.SessionBytes.
-func userCost(user string) int { return max(0, len(user)-freeClientID) }

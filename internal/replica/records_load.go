@@ -272,8 +272,7 @@ func (l *loader) entry() record {
 	d, m := &l.decoder, l.machine
 	e := &KeyValue{Index: l.pastIndex(), Node: l.node(), Key: d.entryKey()}
 	e.Value = d.entryValue()
-	l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "empty, duplicate or unsupported entry")
-	if d.Err != nil {
+	if !l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "empty, duplicate or unsupported entry") {
 		return nil
 	}
 	stored := m.keyValues.put(e, &m.limits)

@@ -146,8 +146,7 @@ func (m *Machine) ability(to *storedSubscription, b *body) int {
 
 // sendToGroup sends a message to one member. If all members' queues are full, an Overflow effect disconnects the next connected member.
 func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
-	if to := m.choose(g, b, waiting); to != nil {
-		m.sendToMember(g, to, b, res)
+	if m.sendToMember(g, b, waiting, res) {
 		return
 	}
 	m.counts.SharedLost++
@@ -161,11 +160,21 @@ func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
 	}
 }
 
-func (m *Machine) sendToMember(g *group, to *storedSubscription, b *body, res *Result) {
+// sendToMember sends a message to the member that choose returns, and reports whether one can take it. The group is nil if it no longer
+// exists.
+func (m *Machine) sendToMember(g *group, b *body, least int, res *Result) bool {
+	if g == nil {
+		return false
+	}
+	to := m.choose(g, b, least)
+	if to == nil {
+		return false
+	}
 	m.send(to.session, pending{
 		body: b, via: to.via(g.name), qos: min(to.qos, b.message.QoS), retain: to.retainAsPublished && b.message.Retain,
 		order: to.order, sender: to.sender,
 	}, res)
+	return true
 }
 
 // shares reports whether the session has a shared subscription, or unfinished deliveries from one.
@@ -196,7 +205,7 @@ func (m *Machine) reassignShared(s *session, res *Result) {
 		smallest, known := refused[p.group()]
 		hopeless := p.qos != 1 || known && size >= smallest
 		switch {
-		case !hopeless && m.reassignToGroup(m.groups.byName[p.group()], p.body, least, res):
+		case !hopeless && m.sendToMember(m.groups.byName[p.group()], p.body, least, res):
 			m.complete(q, p.number)
 			continue
 		case !hopeless:
@@ -207,18 +216,4 @@ func (m *Machine) reassignShared(s *session, res *Result) {
 		}
 	}
 	q.compact()
-}
-
-// reassignToGroup sends a message to another member of the group and reports whether one can take it. The group is nil if it no
-// longer exists.
-func (m *Machine) reassignToGroup(g *group, b *body, least int, res *Result) bool {
-	if g == nil {
-		return false
-	}
-	to := m.choose(g, b, least)
-	if to == nil {
-		return false
-	}
-	m.sendToMember(g, to, b, res)
-	return true
 }
