@@ -190,7 +190,7 @@ func (i *Import) Discard() error {
 }
 
 func (i *Import) remove() error {
-	err := i.closeState()
+	err := i.state.close()
 	i.state = nil
 	return errors.Join(err, os.RemoveAll(i.dir))
 }
@@ -198,13 +198,6 @@ func (i *Import) remove() error {
 // Close ends the Import. Committed records are kept for the next Import; after Install, the next Open makes them the store's state.
 func (i *Import) Close() error {
 	defer i.done()
-	return i.closeState()
-}
-
-func (i *Import) closeState() error {
-	if i.state == nil {
-		return nil
-	}
 	return i.state.close()
 }
 

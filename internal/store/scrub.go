@@ -122,10 +122,8 @@ func (r *scrub) log(l *Log, checkpoint uint64) error {
 
 // fileDone handles the result of reading a file of the log. A file that was removed meanwhile is not an error.
 func (r *scrub) fileDone(rest int, err error) error {
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		if err := r.damage(err); err != nil {
-			return err
-		}
+	if !errors.Is(err, fs.ErrNotExist) && r.damage(err) != nil {
+		return err
 	}
 	return r.pause(rest)
 }

@@ -119,8 +119,11 @@ func isContentError(err error) bool {
 	return err != nil && !isSystem && !isCorrupt(err) && !errors.Is(err, bolterrors.ErrTimeout)
 }
 
-// close waits until no transaction is open, and closes the file.
+// close waits until no transaction is open, and closes the file. The state may be nil.
 func (s *state) close() error {
+	if s == nil {
+		return nil
+	}
 	if s.db != nil && !s.broken.Load() {
 		return s.db.Close()
 	}

@@ -88,15 +88,18 @@ func (r *reader) add(stored, value []byte) {
 	r.last = stored
 }
 
-// each calls f with each record after a stored key, and returns their number.
-func (s *state) each(tx *bbolt.Tx, after []byte, f func(record) error) (n uint64, err error) {
+// each calls f with each record after a stored key, and returns their number. A wrong checksum is an error.
+func (s *state) each(tx *bbolt.Tx, after []byte, f func(key, value []byte) error) (n uint64, err error) {
 	r, err := s.reader(tx, after)
 	for err == nil {
 		if err = r.next(); err != nil || len(r.records) == 0 {
 			break
 		}
 		for _, rec := range r.records {
-			if err = f(rec); err != nil {
+			if !rec.ok {
+				return n, s.corruptRecord(rec)
+			}
+			if err = f(rec.key, rec.value); err != nil {
 				return n, err
 			}
 			n++
@@ -107,19 +110,11 @@ func (s *state) each(tx *bbolt.Tx, after []byte, f func(record) error) (n uint64
 
 // load calls f with every record of a transaction, and verifies them and their number.
 func (s *state) load(tx *bbolt.Tx, count uint64, f func(key, value []byte) error) error {
-	n, err := s.each(tx, nil, func(rec record) error { return s.ifIntact(rec, f) })
+	n, err := s.each(tx, nil, f)
 	if err == nil && n != count {
 		err = s.corrupt(fmt.Sprintf("%d records where the header says %d", n, count))
 	}
 	return err
-}
-
-// ifIntact calls f with a record, or returns an error if its checksum is wrong.
-func (s *state) ifIntact(rec record, f func(key, value []byte) error) error {
-	if !rec.ok {
-		return s.corruptRecord(rec)
-	}
-	return f(rec.key, rec.value)
 }
 
 func (s *state) corruptRecord(rec record) *CorruptError {

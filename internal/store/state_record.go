@@ -46,11 +46,9 @@ func appendStored(b, key, value []byte) []byte {
 // splitStored decodes a bbolt key (stored) and value (b) into the record's key and value; ok is false if the record is damaged. The key of
 // a damaged record is still returned if it is readable. The results point into the arguments.
 func splitStored(stored, b []byte) (key, value []byte, ok bool) {
-	if len(b) < 4 {
-		return shortKey(stored), nil, false
+	if len(b) >= 4 {
+		value, ok = b[4:], binary.BigEndian.Uint32(b) == recordChecksum(stored, b[4:])
 	}
-	ok = binary.BigEndian.Uint32(b) == recordChecksum(stored, b[4:])
-	value = b[4:]
 	if len(stored) <= keyPrefix {
 		return stored, value, ok
 	}
@@ -63,14 +61,6 @@ func splitStored(stored, b []byte) (key, value []byte, ok bool) {
 		return nil, nil, false
 	}
 	return key, value, ok
-}
-
-// shortKey returns the stored key if it is the record's complete key, or nil if it is the shortened form of a long key.
-func shortKey(stored []byte) []byte {
-	if len(stored) > keyPrefix {
-		return nil
-	}
-	return stored
 }
 
 func recordChecksum(stored, rest []byte) uint32 {

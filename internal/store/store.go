@@ -359,9 +359,7 @@ func (s *Store) Close() error {
 			errs = append(errs, s.unmarkUnsynced())
 		}
 	}
-	if s.state != nil {
-		errs = append(errs, s.state.close())
-	}
+	errs = append(errs, s.state.close())
 	if s.lock != nil {
 		errs = append(errs, s.lock.Close())
 	}

@@ -69,9 +69,7 @@ func (r *Report) state(path string) error {
 	if err == nil && found.report.Err == nil && found.report.Records != h.Records {
 		err = s.corrupt(fmt.Sprintf("%d records where the header says %d", found.report.Records, h.Records))
 	}
-	if err != nil {
-		err = found.damage(err)
-	}
+	err = found.damage(err)
 	r.Segment, r.Records, r.StateBytes = h.Segment, found.report.Records, found.report.Bytes
 	r.Corrupt, r.StateError = found.report.Corrupt, found.report.Err
 	return errors.Join(err, s.close())

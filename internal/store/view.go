@@ -55,7 +55,7 @@ func (v *View) Records(after []byte, f func(key, value []byte) error) error {
 	if after == nil {
 		return v.state.load(v.tx, v.Count, f)
 	}
-	_, err := v.state.each(v.tx, storedKey(after), func(rec record) error { return v.state.ifIntact(rec, f) })
+	_, err := v.state.each(v.tx, storedKey(after), f)
 	return err
 }
 
