@@ -109,13 +109,11 @@ func ReadNotes(dir string) ([]byte, error) {
 // SetNotes replaces and syncs the notes: the caller's opaque bytes, which stay when a checkpoint is committed or installed. If Open found
 // the directory to be a copy (Recovered.Copied), later calls of Open no longer report this, so the caller must record it in the notes.
 // SetNotes must not be called concurrently.
-func (s *Store) SetNotes(notes []byte) error {
-	err := writeSummed(OS(), filepath.Join(s.cfg.Dir, nameNotes), notes)
+func (s *Store) SetNotes(notes []byte) (err error) {
+	defer annotate(&err, "set notes")
+	err = writeSummed(OS(), filepath.Join(s.cfg.Dir, nameNotes), notes)
 	if err == nil && s.recovered.Copied {
 		err = s.writeInode()
 	}
-	if err != nil {
-		return fmt.Errorf("set notes: %w", err)
-	}
-	return nil
+	return err
 }

@@ -238,13 +238,10 @@ func (l *Log) Rotate() (segment uint64, err error) {
 			return 0, fmt.Errorf("begin a segment of the log: %w", err)
 		}
 	}
-	if l.active != nil && l.active.size == 0 {
-		return l.active.number, nil
-	}
-	if l.active != nil {
+	if l.emptySegment() == 0 {
 		l.seal()
 	}
-	return l.next, nil
+	return l.emptySegment(), nil
 }
 
 // emptySegment returns the number of the segment that the next Append writes to if that segment is empty, or else 0.

@@ -14,18 +14,11 @@ import (
 // asideDir is the subdirectory of the log that holds copies of corrupt segments.
 const asideDir = "corrupt"
 
-// removed describes what was removed when a log was opened.
-type removed struct {
-	CutBytes int64    // size of an unfinished record at the end, left by a crash
-	Dropped  []uint64 // segments from before the checkpoint that were removed because of damage
-	Foreign  uint64   // first segment of another cluster, removed with those after it; 0: none
-}
-
 // openLog opens or creates the log, and checks all of it. The argument from is the first segment after the checkpoint, or 0 or 1 if there
 // is no checkpoint. Damaged segments before it are removed, since they are only kept for lagging peers. An unfinished record at the end is
 // cut off. If valid records follow a damaged part, the error is a *CorruptError; the caller can then cut the log there with setAside.
-// Everything that remains is synced, since it may be sent to peers.
-func openLog(cfg LogConfig, from uint64) (_ *Log, t removed, err error) {
+// Everything that remains is synced, since it may be sent to peers. Only CutBytes, Dropped and Foreign are set in the FoundLog.
+func openLog(cfg LogConfig, from uint64) (_ *Log, t FoundLog, err error) {
 	defer annotate(&err, "open the log")
 	cfg.FlushInterval = cmp.Or(cfg.FlushInterval, defaultFlush)
 	cfg.SegmentBytes = cmp.Or(cfg.SegmentBytes, segmentBytes)

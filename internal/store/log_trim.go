@@ -35,10 +35,10 @@ func (l *Log) removable(before uint64) []*segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.trimmed = before
-	if l.dropOld {
-		maps.DeleteFunc(l.tails, func(t *Tail, _ struct{}) bool { return t.segment < before })
-	}
-	l.dropLongTails()
+	maps.DeleteFunc(l.tails, func(t *Tail, _ struct{}) bool { // drop the Tails that are obsolete, or keep too many bytes or segments
+		bytes, segments := l.since(t.segment)
+		return l.dropOld && t.segment < before || bytes > l.tailBytes || segments > maxKept
+	})
 	spared := l.oldestTail(before)
 	bytes, kept, first := int64(0), 0, 0
 	for i := len(l.segments) - 1; i >= 0; i-- {

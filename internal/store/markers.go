@@ -70,14 +70,6 @@ func (s *Store) markUnsynced() (err error) {
 	return err
 }
 
-// unmarkUnsynced removes the file UNSYNCED after the log has been synced and closed. It leaves the file if an earlier run wrote it.
-func (s *Store) unmarkUnsynced() error {
-	if !s.marked {
-		return nil
-	}
-	return s.removeUnsynced()
-}
-
 func (s *Store) removeUnsynced() error {
 	if err := removeIfThere(s.cfg.FS, s.unsyncedPath()); err != nil {
 		return err

@@ -355,8 +355,8 @@ func (s *Store) Close() error {
 		}
 		unsafe := s.log.Stats().Unsafe
 		errs = append(errs, s.log.Close())
-		if errors.Join(errs...) == nil && !unsafe {
-			errs = append(errs, s.unmarkUnsynced())
+		if errors.Join(errs...) == nil && !unsafe && s.marked { // the file UNSYNCED stays if an earlier run wrote it
+			errs = append(errs, s.removeUnsynced())
 		}
 	}
 	errs = append(errs, s.state.close())

@@ -99,15 +99,6 @@ func (l *Log) limitTails(bytes int64) {
 	l.tailBytes = bytes
 }
 
-// dropLongTails drops the Tails that keep too many bytes or segments. The caller holds mu.
-func (l *Log) dropLongTails() {
-	for t := range l.tails {
-		if bytes, segments := l.since(t.segment); bytes > l.tailBytes || segments > maxKept {
-			delete(l.tails, t)
-		}
-	}
-}
-
 // oldestTail returns the oldest segment that a Tail needs, or the given segment if that is older. The caller holds mu.
 func (l *Log) oldestTail(before uint64) uint64 {
 	for t := range l.tails {

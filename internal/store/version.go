@@ -135,16 +135,14 @@ func (v version) admits(highest uint64, dir string) error {
 }
 
 // CheckVersion returns the error that Open would return for a directory of a newer program. It changes nothing.
-func CheckVersion(dir string, highest uint64) error {
+func CheckVersion(dir string, highest uint64) (err error) {
+	defer annotate(&err, "open data directory")
 	v, err := readVersion(dir)
 	if isCorrupt(err) || errors.Is(err, errNoVersion) {
 		return nil // Open handles these cases
 	}
 	if err == nil {
 		err = v.admits(highest, dir)
-	}
-	if err != nil {
-		err = fmt.Errorf("open data directory: %w", err)
 	}
 	return err
 }

@@ -20,7 +20,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -360,7 +359,7 @@ func (f *FS) inodes() []*inode {
 		}
 	}
 	for _, names := range []map[string]*inode{f.names, f.disk} {
-		for _, name := range slices.SortedFunc(maps.Keys(names), strings.Compare) {
+		for _, name := range slices.Sorted(maps.Keys(names)) {
 			add(names[name])
 		}
 	}
