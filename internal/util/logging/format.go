@@ -95,22 +95,19 @@ func (p paint) appendPretty(dst []byte, e *zapcore.Entry, fields []zapcore.Field
 
 func (p paint) appendFields(dst []byte, before, between string, fields []zapcore.Field) []byte {
 	for _, f := range fields {
-		for _, kv := range values(f) {
+		if f.Type != zapcore.SkipType {
 			dst = append(dst, before...)
-			dst = p.append(dst, dim, printable(kv[0])+between)
-			dst = append(dst, word(kv[1])...)
+			dst = p.append(dst, dim, printable(f.Key)+between)
+			dst = append(dst, word(valueText(f))...)
 		}
 	}
 	return dst
 }
 
-// values returns a field as pairs of name and text. A field that holds an object becomes one pair.
-func values(f zapcore.Field) [][2]string {
-	if f.Type == zapcore.SkipType {
-		return nil
-	}
+// valueText returns a field's value as text. A field that holds an object becomes one text.
+func valueText(f zapcore.Field) string {
 	if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
-		return [][2]string{{f.Key, err.Error()}}
+		return err.Error()
 	}
 	object := zapcore.NewMapObjectEncoder()
 	f.AddTo(object)
@@ -118,7 +115,7 @@ func values(f zapcore.Field) [][2]string {
 	if !ok {
 		v = object.Fields
 	}
-	return [][2]string{{f.Key, fmt.Sprint(v)}}
+	return fmt.Sprint(v)
 }
 
 // word quotes a text that is empty or has spaces, quotes or equals signs.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -27,7 +26,7 @@ type Config struct {
 
 // New returns a logger without a buffer.
 func New(c Config) *zap.Logger {
-	out := &output{w: c.Out}
+	out := zapcore.Lock(zapcore.AddSync(c.Out))
 	return zap.New(&core{filter: c.Filter, format: formatter(c.Format, c.Colour), out: out})
 }
 
@@ -35,21 +34,8 @@ func New(c Config) *zap.Logger {
 type core struct {
 	filter Filter
 	format format
-	out    *output
-	with   []zapcore.Field // added to every entry
-}
-
-// output serializes writes.
-type output struct {
-	mu sync.Mutex
-	w  io.Writer // guarded by mu
-}
-
-func (o *output) write(entry []byte) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	_, err := o.w.Write(entry)
-	return err
+	out    zapcore.WriteSyncer // serializes writes
+	with   []zapcore.Field     // added to every entry
 }
 
 func (c *core) Enabled(level zapcore.Level) bool { return c.filter.any(level) }
@@ -76,7 +62,8 @@ func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if err != nil {
 		return err
 	}
-	return c.out.write(entry)
+	_, err = c.out.Write(entry)
+	return err
 }
 
 // Sync implements zapcore.Core; there is no buffer.

@@ -115,7 +115,7 @@ func RedactField(f zapcore.Field, secrets ...string) zapcore.Field {
 		text = f.String
 	case zapcore.ErrorType, zapcore.ByteStringType, zapcore.StringerType, zapcore.ArrayMarshalerType, zapcore.ObjectMarshalerType,
 		zapcore.ReflectType:
-		text = values(f)[0][1]
+		text = valueText(f)
 	default:
 		return f
 	}

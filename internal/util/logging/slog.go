@@ -3,6 +3,7 @@ package logging
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -43,10 +44,8 @@ func (c *toSlog) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Check
 func (c *toSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	r := slog.NewRecord(e.Time, slogLevel(e.Level), e.Message, 0)
 	r.AddAttrs(slog.String("target", target(e.LoggerName)))
-	for _, all := range [][]zapcore.Field{c.fields, fields} {
-		for _, f := range all {
-			r.AddAttrs(attr(RedactField(f)))
-		}
+	for _, f := range slices.Concat(c.fields, fields) {
+		r.AddAttrs(attr(RedactField(f)))
 	}
 	return c.handler.Handle(context.Background(), r)
 }
