@@ -228,7 +228,7 @@ func (d *Driver) accept(a arrival) {
 func (d *Driver) insert(e *event.Event) *vertex {
 	v := d.admit(e)
 	d.ready.Persist = append(d.ready.Persist, e)
-	d.insertIntoEngine(e)
+	d.handleDecided(d.engine.Insert(e))
 	return v
 }
 
@@ -240,11 +240,6 @@ func (d *Driver) admit(e *event.Event) *vertex {
 	d.creator.changed = true
 	d.changes++
 	return v
-}
-
-// insertIntoEngine inserts an event into the engine.
-func (d *Driver) insertIntoEngine(e *event.Event) {
-	d.handleDecided(d.engine.Insert(e))
 }
 
 // handleDecided processes the rounds that the engine has decided.

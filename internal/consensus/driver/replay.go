@@ -120,7 +120,7 @@ func (d *Driver) Replay(events []*event.Event, now int64) {
 		}
 		d.ahead[e.Creator] = max(d.ahead[e.Creator], e.BirthRound)
 		d.addFromLog(e)
-		d.insertIntoEngine(e)
+		d.handleDecided(d.engine.Insert(e))
 	}
 }
 

@@ -7,7 +7,6 @@ type Status struct {
 	Own       uint64 // sequence number of the last event that this node created ("own event"), 0 if none
 	State     State
 	Err       error        // if not nil, ordering has stopped for good
-	SignErr   error        // if not nil, the last own event could not be signed or was too large
 	Peers     []PeerStatus // by member; this node's own entry is zero
 	Unordered int          // payload bytes that are not ordered yet
 	Kept      int          // number of events held, including ancient ones
@@ -59,7 +58,6 @@ func (d *Driver) Status() Status {
 		Own:       d.creator.seq,
 		State:     d.State(),
 		Err:       d.engine.Err(),
-		SignErr:   d.creator.err,
 		Peers:     make([]PeerStatus, len(d.peers)),
 		Unordered: d.window.unorderedBytes,
 		Kept:      len(d.window.byID),

@@ -208,10 +208,7 @@ func (d *decoder) count(limit uint64) int { return int(d.AtMost(limit)) }
 
 func (d *decoder) member() int { return d.count(MaxMembers - 1) }
 
-func (d *decoder) id() (id ID) {
-	copy(id[:], d.Fixed(len(id)))
-	return id
-}
+func (d *decoder) id() ID { return ID(d.Fixed(len(ID{}))) }
 
 func (d *decoder) parents() []Parent {
 	n := d.count(MaxMembers)

@@ -57,14 +57,10 @@ func (d *decoder) vote() (v Vote) {
 }
 
 // votes reads the votes of a message in which flagVotes is set.
-func (d *decoder) votes() []Vote {
-	n := d.count(MaxMessageVotes)
-	if n == 0 {
+func (d *decoder) votes() (votes []Vote) {
+	d.Each(MaxMessageVotes, func() { votes = append(votes, d.vote()) })
+	if len(votes) == 0 {
 		d.Fail("the flag for votes is set, but there are none")
-	}
-	var votes []Vote
-	for ; n > 0 && d.Err == nil; n-- {
-		votes = append(votes, d.vote())
 	}
 	return votes
 }

@@ -135,18 +135,14 @@ const cacheSize = 8192
 // Concurrency: safe for use by many goroutines.
 type cache[K comparable] struct {
 	mu     sync.Mutex
-	recent map[K]struct{} // guarded by mu
-	older  map[K]struct{} // guarded by mu
+	recent map[K]bool // guarded by mu
+	older  map[K]bool // guarded by mu
 }
 
 func (m *cache[K]) has(key K) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, ok := m.recent[key]; ok {
-		return true
-	}
-	_, ok := m.older[key]
-	return ok
+	return m.recent[key] || m.older[key]
 }
 
 // add adds a key. If the map recent is full, it first becomes the map older, whose keys are dropped.
@@ -154,7 +150,7 @@ func (m *cache[K]) add(key K) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.recent) >= cacheSize || m.recent == nil {
-		m.older, m.recent = m.recent, map[K]struct{}{}
+		m.older, m.recent = m.recent, map[K]bool{}
 	}
-	m.recent[key] = struct{}{}
+	m.recent[key] = true
 }
