@@ -35,8 +35,7 @@ func (n *Notes) Domains(first event.Domain) []event.Domain {
 
 // Domain returns the domain of the current epoch. The argument first is the domain of epoch 0.
 func (n *Notes) Domain(first event.Domain) event.Domain {
-	domains := n.Domains(first)
-	return domains[len(domains)-1]
+	return n.Domains(first)[len(n.Links)]
 }
 
 // Lists returns the list of members of each epoch, the current one last. The argument keys holds the founding members' keys.

@@ -115,10 +115,8 @@ func firstEvent(sample *store.Sample, domain event.Domain) *event.Event {
 	if err != nil {
 		return nil
 	}
-	for _, events := range [][]*event.Event{base.Events, base.Last} {
-		if len(events) > 0 {
-			return events[0]
-		}
+	if events := slices.Concat(base.Events, base.Last); len(events) > 0 {
+		return events[0]
 	}
 	return nil
 }

@@ -110,10 +110,7 @@ func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, ErrMalfor
 func (d *decoder) member() int { return int(d.AtMost(event.MaxMembers - 1)) }
 func (d *decoder) time() int64 { return int64(d.AtMost(math.MaxInt64)) }
 
-func (d *decoder) digest() (digest event.Domain) {
-	copy(digest[:], d.Fixed(len(digest)))
-	return digest
-}
+func (d *decoder) digest() event.Domain { return event.Domain(d.Fixed(len(event.Domain{}))) }
 
 func (d *decoder) list() *List {
 	l := &List{Number: d.Uvarint()}
