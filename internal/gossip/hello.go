@@ -125,11 +125,10 @@ func writeHello(w io.Writer, h *hello) error {
 // readHello reads a hello. If the hello is malformed, the error wraps errHello.
 func readHello(r io.Reader) (hello, error) {
 	b, err := readFrame(r, maxHello)
+	if _, ok := errors.AsType[*frameError](err); ok {
+		return hello{}, fmt.Errorf("%w: %w", errHello, err)
+	}
 	if err != nil {
-		var frame *frameError
-		if errors.As(err, &frame) {
-			err = fmt.Errorf("%w: %w", errHello, err)
-		}
 		return hello{}, err
 	}
 	h, err := decodeHello(b)

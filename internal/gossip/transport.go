@@ -199,13 +199,11 @@ func (t *Transport) resetKey() (*quic.StatelessResetKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("derive reset key: %w", err)
 	}
-	var key quic.StatelessResetKey
-	derived, err := hkdf.Key(sha256.New, secret, nil, "foxmq gossip stateless reset", len(key))
+	key, err := hkdf.Key(sha256.New, secret, nil, "foxmq gossip stateless reset", len(quic.StatelessResetKey{}))
 	if err != nil {
 		return nil, fmt.Errorf("derive reset key: %w", err)
 	}
-	copy(key[:], derived)
-	return &key, nil
+	return (*quic.StatelessResetKey)(key), nil
 }
 
 // QUIC receive windows in bytes. They start large, so that on a long-distance connection a burst of events need not wait for them to grow.
