@@ -211,11 +211,7 @@ func (f *fetcher) fetchRecords(ctx context.Context, peer int, i *store.Import, r
 	} else if err != nil {
 		return err
 	}
-	hash, err := checkpoint.Records(i.State).Hash()
-	if err == nil && hash != p.State {
-		err = checkpoint.ErrUncertified
-	}
-	if err != nil {
+	if err := checkpoint.Records(i.State).Check(p.State); err != nil {
 		return errors.Join(err, i.Discard())
 	}
 	return nil

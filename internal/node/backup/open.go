@@ -160,11 +160,7 @@ func (f *File) InstallHistory(old, dir string) error {
 
 // eachCertified passes every record to the function use, and fails at the end if the records do not match the certificate.
 func (f *File) eachCertified(use func(key, value []byte) error) error {
-	hash, err := checkpoint.Records(func(add func(key, value []byte) error) error {
+	return checkpoint.Records(func(add func(key, value []byte) error) error {
 		return f.each(func(key, value []byte) error { return errors.Join(add(key, value), use(key, value)) })
-	}).Hash()
-	if err == nil && hash != f.position.State {
-		err = checkpoint.ErrUncertified
-	}
-	return err
+	}).Check(f.position.State)
 }

@@ -97,10 +97,8 @@ func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 	if base, err = base.Adopt(len(v.Keys), p.Base); err != nil {
 		return nil, nil, err
 	}
-	for _, events := range [][]*event.Event{base.Events, base.Last} {
-		if len(v.Events.Valid(slices.Clone(events))) < len(events) {
-			return nil, nil, errors.New("an event is not signed by its creator")
-		}
+	if events := slices.Concat(base.Events, base.Last); len(v.Events.Valid(events)) < len(events) {
+		return nil, nil, errors.New("an event is not signed by its creator")
 	}
 	return p, base, nil
 }

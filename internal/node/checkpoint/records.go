@@ -56,15 +56,18 @@ func ReadRecords(in *bufio.Reader, progress *Progress, f func(key, value []byte)
 	return fmt.Errorf("%w: more than %d bytes", codec.ErrMalformed, maxRecords)
 }
 
-// Hash returns the hash of a state machine with these records.
-func (each Records) Hash() ([sha256.Size]byte, error) {
+// Check returns ErrUncertified if a state machine with these records does not have the given hash.
+func (each Records) Check(hash [sha256.Size]byte) error {
 	var sum lthash.Hash
 	err := each(func(key, value []byte) error {
 		seed := replica.Seed(key, value)
 		sum.Add(&seed)
 		return nil
 	})
-	return sum.Sum(), err
+	if err == nil && sum.Sum() != hash {
+		return ErrUncertified
+	}
+	return err
 }
 
 // Machine loads a state machine from the records, for a cluster that was founded with that many members.
