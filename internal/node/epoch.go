@@ -171,14 +171,6 @@ func (n recoveryNode) ExchangeReports(ctx context.Context, peer int, report []by
 	return answer, transfer.Refused(err, codec.ErrMalformed), err
 }
 
-// Absent returns the members for which this node waits before it starts a new cluster for the first time ("founds" it).
-func (n *Node) Absent() []int {
-	if p := n.driverStatus.Load(); p != nil {
-		return p.Absent
-	}
-	return nil
-}
-
 // Found lets the node start the cluster without the members that it waits for, and returns those members. See recovery.Coordinator.Found.
 func (n *Node) Found() (without []int, err error) { return n.recovery.Found() }
 

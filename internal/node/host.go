@@ -102,7 +102,12 @@ func (h *Host) Status() Status { return h.Node().Status() }
 func (h *Host) SystemTime(at int64) time.Time { return h.Node().SystemTime(at) }
 
 // Absent returns the members that the node waits for before it starts a new cluster for the first time ("founds" it).
-func (h *Host) Absent() []int { return h.Node().Absent() }
+func (h *Host) Absent() []int {
+	if p := h.Node().driverStatus.Load(); p != nil {
+		return p.Absent
+	}
+	return nil
+}
 
 // Found lets the node start the cluster without the members that it waits for, and returns those members.
 func (h *Host) Found() (without []int, err error) { return h.Node().Found() }

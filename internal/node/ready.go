@@ -41,7 +41,7 @@ func (n *Node) Ready() (ready bool, reason string) {
 	case int(n.connected.Load())+1 < n.quorum:
 		return false, "no quorum"
 	case !takesPart(p.State):
-		return false, stateName(p.State)
+		return false, stateNames[p.State]
 	}
 	return n.keepsUp(p.State)
 }
@@ -51,7 +51,7 @@ func (n *Node) keepsUp(s driver.State) (ready bool, reason string) {
 	proved := n.proof.holds() || !n.cfg.Prove
 	switch waits := n.oldestWait(); {
 	case n.lagTime() > readyPatience, s == driver.Behind && !proved:
-		return false, stateName(driver.Behind)
+		return false, stateNames[driver.Behind]
 	case waits > readyPatience:
 		return false, fmt.Sprintf("nothing was ordered for %d s", waits/int64(time.Second))
 	case n.verdict.Load().Withdrawn() != "":

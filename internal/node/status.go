@@ -114,7 +114,7 @@ func (n *Node) Status() Status {
 		s.Catchup = p.Percent()
 	}
 	if p := n.driverStatus.Load(); p != nil {
-		s.State, s.Round, s.Dropped = stateName(p.State), p.Pending, p.Dropped
+		s.State, s.Round, s.Dropped = stateNames[p.State], p.Pending, p.Dropped
 		s.Own, s.Unordered, s.Waiting, s.Missing = p.Own, p.Unordered, p.Waiting, p.Missing
 		s.Double, s.Peers = p.Double.Seq, n.peerStatus(p)
 	}
@@ -174,21 +174,13 @@ func (n *Node) Idle() bool {
 // takesPart reports whether a node in this state creates events, or will when it has caught up with its peers.
 func takesPart(s driver.State) bool { return s == driver.Active || s == driver.Behind }
 
-func stateName(s driver.State) string {
-	switch s {
-	case driver.Observing:
-		return "observing"
-	case driver.Lost:
-		return "lost"
-	case driver.Behind:
-		return "behind"
-	case driver.Doubled:
-		return "doubled"
-	case driver.Waiting:
-		return "waiting"
-	default:
-		return "active"
-	}
+var stateNames = [...]string{
+	driver.Observing: "observing",
+	driver.Lost:      "lost",
+	driver.Behind:    "behind",
+	driver.Active:    "active",
+	driver.Doubled:   "doubled",
+	driver.Waiting:   "waiting",
 }
 
 // SystemTime converts a time of the state machine (replica.Result.Time) to a time of the system clock.

@@ -6,7 +6,7 @@ import "time"
 // regularly and had a quorum: a node that hung, or was cut off itself, cannot tell whether its peers were away.
 type Absences struct {
 	Timeout int64   // in ns; 0 turns the checks off
-	checked int64   // by position in the list of members: when the member's absence began; 0: it is not absent
+	checked int64   // when Check was last called
 	since   []int64 // by slot: when the member's absence began; 0: it is not absent
 }
 

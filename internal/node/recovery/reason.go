@@ -3,11 +3,11 @@ package recovery
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
@@ -101,13 +101,5 @@ func (c *Coordinator) away() (members []int) {
 
 // name returns text such as "members 1, 2" for the members at these positions in the list.
 func (c *Coordinator) name(slots []int) string {
-	members := c.cfg.List.Numbers(slots)
-	names := make([]string, len(members))
-	for i, m := range members {
-		names[i] = strconv.Itoa(m)
-	}
-	if len(members) == 1 {
-		return "member " + names[0]
-	}
-	return "members " + strings.Join(names, ", ")
+	return membership.Name(c.cfg.List.Numbers(slots))
 }
