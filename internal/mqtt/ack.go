@@ -40,7 +40,7 @@ func (d *decoder) explanation() (reason string, all UserProperties) {
 
 func (p *Ack) append(dst []byte, t Type, v Version) []byte {
 	dst = begin(dst, t)
-	if v != V5 || p.short() {
+	if v != V5 || p.Code == Success && !p.explained() { // the packet identifier alone
 		dst = append(dst, 2)
 		return binary.BigEndian.AppendUint16(dst, p.PacketID)
 	}
@@ -54,9 +54,6 @@ func (p *Ack) append(dst []byte, t Type, v Version) []byte {
 }
 
 func (p *Ack) explained() bool { return p.ReasonString != "" || len(p.UserProperties) > 0 }
-
-// short reports whether the packet can be encoded as its packet identifier alone.
-func (p *Ack) short() bool { return p.Code == Success && !p.explained() }
 
 func appendExplanation(dst []byte, reason string, user UserProperties) []byte {
 	start := len(dst)

@@ -20,14 +20,6 @@ func (d *decoder) auth() *Auth {
 		return p
 	}
 	p.Code = d.reason()
-	d.authProperties(p)
-	if p.AuthMethod == "" {
-		d.fail(ProtocolError, "no authentication method")
-	}
-	return p
-}
-
-func (d *decoder) authProperties(p *Auth) {
 	var user collector
 	d.properties(in(TypeAuth))
 	for d.next() {
@@ -43,6 +35,10 @@ func (d *decoder) authProperties(p *Auth) {
 		}
 	}
 	p.UserProperties = user.properties()
+	if p.AuthMethod == "" {
+		d.fail(ProtocolError, "no authentication method")
+	}
+	return p
 }
 
 // Append implements Packet. MQTT 3 has no such packet, so it appends nothing.

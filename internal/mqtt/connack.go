@@ -87,31 +87,23 @@ func (d *decoder) connackProperties(p *Connack) {
 			p.TopicAliasMaximum = uint16(d.prop.number)
 		case propServerKeepAlive:
 			p.ServerKeepAlive, p.HasServerKeepAlive = uint16(d.prop.number), true
+		case propAssignedClientID:
+			p.AssignedClientID = string(d.prop.data)
+		case propResponseInfo:
+			p.ResponseInfo = string(d.prop.data)
+		case propServerReference:
+			p.ServerReference = string(d.prop.data)
+		case propReasonString:
+			p.ReasonString = string(d.prop.data)
+		case propAuthMethod:
+			p.AuthMethod = string(d.prop.data)
+		case propAuthData:
+			p.AuthData = orNil(d.prop.data)
 		case propUserProperty:
 			user.add(d)
-		default:
-			d.connackText(p)
 		}
 	}
 	p.UserProperties = user.properties()
-}
-
-// connackText sets the field of a string or binary property.
-func (d *decoder) connackText(p *Connack) {
-	switch d.prop.id {
-	case propAssignedClientID:
-		p.AssignedClientID = string(d.prop.data)
-	case propResponseInfo:
-		p.ResponseInfo = string(d.prop.data)
-	case propServerReference:
-		p.ServerReference = string(d.prop.data)
-	case propReasonString:
-		p.ReasonString = string(d.prop.data)
-	case propAuthMethod:
-		p.AuthMethod = string(d.prop.data)
-	case propAuthData:
-		p.AuthData = orNil(d.prop.data)
-	}
 }
 
 // Append implements Packet. If version v cannot express the packet's code, it appends nothing: close the connection

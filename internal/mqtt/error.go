@@ -26,29 +26,20 @@ func (e *Error) Error() string {
 
 // FromClient checks that a client may send p, which the decoder does not check. The error, if any, is an *Error.
 func FromClient(p Packet) error {
-	e := fromClientError(p)
-	if e == nil {
-		return nil
-	}
-	e.Packet = p.Type()
-	return e
-}
-
-func fromClientError(p Packet) *Error {
 	switch p := p.(type) {
 	case *Connack, *Suback, *Unsuback, *Pingresp:
-		return &Error{Code: ProtocolError, Detail: "only a server may send this packet"}
+		return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "only a server may send this packet"}
 	case *Publish:
 		if len(p.SubscriptionIDs) > 0 { // [MQTT-3.3.4-6]
-			return &Error{Code: ProtocolError, Detail: "a client's PUBLISH must not have a subscription identifier"}
+			return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "a client's PUBLISH must not have a subscription identifier"}
 		}
 	case *Disconnect:
 		if reasons[p.Code].where&byServerOnly != 0 || p.ServerReference != "" {
-			return &Error{Code: ProtocolError, Detail: "only a server may send this reason code or a server reference"}
+			return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "only a server may send this reason code or a server reference"}
 		}
 	case *Auth:
 		if p.Code == Success {
-			return &Error{Code: ProtocolError, Detail: "only a server may send AUTH with the reason code Success"}
+			return &Error{Code: ProtocolError, Packet: p.Type(), Detail: "only a server may send AUTH with the reason code Success"}
 		}
 	}
 	return nil

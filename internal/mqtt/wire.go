@@ -171,12 +171,8 @@ func orNil(b []byte) []byte {
 	return b
 }
 
-func appendVarint(dst []byte, v uint32) []byte {
-	for ; v >= 0x80; v >>= 7 {
-		dst = append(dst, byte(v)|0x80)
-	}
-	return append(dst, byte(v))
-}
+// appendVarint appends a variable byte integer, which is encoded like Go's unsigned varint.
+func appendVarint(dst []byte, v uint32) []byte { return binary.AppendUvarint(dst, uint64(v)) }
 
 // varintSize returns how many bytes appendVarint appends for v.
 func varintSize(v uint32) int {

@@ -70,19 +70,16 @@ func Match(filter, name string) bool {
 	if hidden(name) && wild(filter) {
 		return false
 	}
-	return matchLevels(strings.Split(filter, "/"), strings.Split(name, "/"))
-}
-
-func matchLevels(filter, name []string) bool {
-	for i, level := range filter {
+	wanted, levels := strings.Split(filter, "/"), strings.Split(name, "/")
+	for i, level := range wanted {
 		if level == "#" { // # includes the parent level
 			return true
 		}
-		if i == len(name) || level != "+" && level != name[i] {
+		if i == len(levels) || level != "+" && level != levels[i] {
 			return false
 		}
 	}
-	return len(filter) == len(name)
+	return len(wanted) == len(levels)
 }
 
 // hidden reports whether the name begins with $, so that a wildcard in the first level does not match it.
