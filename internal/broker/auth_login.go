@@ -117,10 +117,7 @@ func addressOf(conn net.Conn) netip.Addr {
 	if remote == nil {
 		return netip.Addr{}
 	}
-	parsed, err := netip.ParseAddrPort(remote.String())
-	if err != nil {
-		return netip.Addr{}
-	}
+	parsed, _ := netip.ParseAddrPort(remote.String()) // zero if it is not an IP address
 	return parsed.Addr().Unmap().WithZone("")
 }
 

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"errors"
 	"strconv"
 
 	"go.uber.org/zap"
@@ -82,8 +83,7 @@ func withoutPosition(properties []byte) []byte {
 // messages the positions that foxmq-order asks for.
 func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	c.source.Pause()
-	var supported bool
-	if err := c.broker.config.State.Do(func(m *replica.Machine) { supported = m.Level() >= level.Queues }); err != nil || supported {
+	if err := c.broker.requireLevel(level.Queues); !errors.Is(err, ErrLevel) {
 		return err
 	}
 	for _, i := range q.ordered {

@@ -243,17 +243,16 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 
 // submitCommand submits a command other than a publish, after everything that the reader has submitted. It blocks only while the backlog is
 // too large. The argument size is the number of bytes that the command counts in the backlog.
-func (c *client) submitCommand(cmd replica.Command, token replica.Token, size int) error {
+func (c *client) submitCommand(cmd replica.Command, token replica.Token, size int) {
 	in := &c.input
 	in.submitted = true
 	in.postponed = in.postponed && c.backlog.exceeds(0)
 	if !in.postponed && c.broker.config.Stream.TrySubmit(c.streamKey, cmd, token) == nil {
-		return nil
+		return
 	}
 	in.postponed = true
 	c.backlog.add(postponed{cmd: cmd, token: token, size: size})
 	c.awaitBacklog(c.backlogLimit())
-	return nil
 }
 
 // countResult records that a publish has been applied or abandoned, and wakes awaitAll if no other is outstanding.

@@ -44,12 +44,8 @@ func (b *backlog) add(p postponed) {
 
 // run submits the waiting commands until none is left.
 func (b *backlog) run() {
-	for head := b.head(); ; {
+	for head, more := b.head(), true; more; head, more = b.next() {
 		b.client.submitOne(head)
-		var more bool
-		if head, more = b.next(); !more {
-			return
-		}
 	}
 }
 

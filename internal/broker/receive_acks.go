@@ -133,7 +133,8 @@ func (c *client) onPubrel(p *mqtt.Pubrel) error {
 			return err
 		}
 		token := replica.Token{Owner: &c.releaser, PacketID: p.PacketID}
-		return c.submitCommand(&replica.Release{Connection: c.number, PacketID: p.PacketID}, token, entryOverhead)
+		c.submitCommand(&replica.Release{Connection: c.number, PacketID: p.PacketID}, token, entryOverhead)
+		return nil
 	}
 	err := c.outbox.applyAck(func(s *session.Session[outgoing]) error { return s.Release(p.PacketID) })
 	answer := &mqtt.Pubcomp{PacketID: p.PacketID}

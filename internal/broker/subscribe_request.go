@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -118,7 +117,9 @@ func (c *client) perform(q *request, w requestSteps) error {
 	}
 	c.source.Pause()
 	if q.snapshots != nil {
-		return cmp.Or(c.orderLocal(q, w), c.submitReplicated(q, w))
+		err := c.orderLocal(q, w)
+		c.submitReplicated(q, w)
+		return err
 	}
 	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
 		if err := c.awaitSnapshots(0); err != nil { // requests take effect in the order of their packets
@@ -132,18 +133,16 @@ func (c *client) perform(q *request, w requestSteps) error {
 			return err
 		}
 	}
-	return c.submitReplicated(q, w)
+	c.submitReplicated(q, w)
+	return nil
 }
 
-func (c *client) submitReplicated(q *request, w requestSteps) error {
+func (c *client) submitReplicated(q *request, w requestSteps) {
 	rest := filterChunks(q.ordered, w.filter)
 	q.undecided, q.unapplied = q.ordered, len(rest)
 	for _, indexes := range rest {
-		if err := c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, w.size(indexes)); err != nil {
-			return err
-		}
+		c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, w.size(indexes))
 	}
-	return nil
 }
 
 // localDone completes a chunk of local subscriptions. After the last chunk it answers the request, unless some subscriptions are

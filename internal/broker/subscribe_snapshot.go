@@ -93,9 +93,7 @@ func (c *client) orderLocal(q *request, w requestSteps) error {
 		}
 		chunk := &orderedChunk{q, left[0], w.local, int32(w.size(left[0])), len(left) == 1}
 		c.publisher.snapshots.Add(chunk.size)
-		if err := c.submitCommand(&replica.Tick{}, replica.Token{Owner: chunk}, int(chunk.size)); err != nil {
-			return err
-		}
+		c.submitCommand(&replica.Tick{}, replica.Token{Owner: chunk}, int(chunk.size))
 	}
 	return nil
 }
