@@ -104,13 +104,3 @@ func (b *Broker) isBanned(c *client) bool {
 	// The log shows a pseudonym in place of a user name that may be secret, so an operator may have banned the user by that pseudonym.
 	return c.handshake.userSecrecy != public && len(c.user) >= logging.ShortestToken && b.bans.Matches("", logging.Alias(c.user), c.address)
 }
-
-// refuseBanned refuses CONNECT if the client is banned, and reports whether the client is banned.
-func (b *Broker) refuseBanned(c *client) bool {
-	if !b.isBanned(c) {
-		return false
-	}
-	b.counters.bannedConnects.Add(1)
-	c.refuse(&mqtt.Error{Code: mqtt.Banned})
-	return true
-}

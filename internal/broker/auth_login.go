@@ -223,14 +223,14 @@ func (h *handshake) applyGrant(g *Grant) error {
 	}
 	h.granted = g.Limits
 	if !g.Expires.IsZero() {
-		c.expires = time.AfterFunc(time.Until(g.Expires), c.expire)
+		c.expires = time.AfterFunc(time.Until(g.Expires), func() { c.expel(mqtt.MaximumConnectTime) })
 	}
 	return nil
 }
 
-// expire disconnects a client whose login has expired.
-func (c *client) expire() {
-	if c.close(mqtt.MaximumConnectTime) {
+// expel disconnects a client whose login or permission is no longer valid.
+func (c *client) expel(reason mqtt.ReasonCode) {
+	if c.close(reason) {
 		c.broker.counters.expelled.Add(1)
 	}
 }

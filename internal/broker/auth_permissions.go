@@ -91,19 +91,9 @@ func (b *Broker) followUsers(ctx context.Context) {
 // recheckLogin disconnects a client that could no longer log in, because its user is gone or has a new password, or
 // anonymous clients are no longer allowed. Logins by certificate stay valid, and so do those by hook without an Account.
 func (c *client) recheckLogin() {
-	if c.login != nil && !c.login.Stands() && c.close(mqtt.NotAuthorized) {
-		c.broker.counters.expelled.Add(1)
+	if c.login != nil && !c.login.Stands() {
+		c.expel(mqtt.NotAuthorized)
 	}
-}
-
-// refuseRevoked refuses CONNECT if the client's login is no longer valid, and reports whether it refused.
-func (c *client) refuseRevoked() bool {
-	if c.login == nil || c.login.Stands() {
-		return false
-	}
-	c.broker.counters.expelled.Add(1)
-	c.refuse(&mqtt.Error{Code: mqtt.NotAuthorized})
-	return true
 }
 
 // leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their messages go to

@@ -188,12 +188,8 @@ func (d *dispatcher) tellClaim(c *client, k *claim) {
 			c.claiming.Load().held.Add(1)
 		}
 	}
-	var ids []uint32
-	if k.id != 0 {
-		ids = []uint32{k.id}
-	}
 	payload, _ := json.Marshal(notice) // cannot fail for this type
-	if e, ok := c.noticeEntry(&replica.Message{Topic: topic.ClaimPrefix + k.name, Payload: payload}, ids); ok {
+	if e, ok := c.noticeEntry(&replica.Message{Topic: topic.ClaimPrefix + k.name, Payload: payload}, idList(k.id)); ok {
 		e.Message.extras.claim = k
 		c.outbox.push(&e)
 		d.work++
@@ -211,9 +207,7 @@ func (c *client) recheckClaim(name string) bool {
 	if !c.checkDeliveries.Load() || c.rights.MayReceive(c.user, c.id, topic.ClaimPrefix+name) {
 		return true
 	}
-	if c.close(mqtt.NotAuthorized) {
-		c.broker.counters.expelled.Add(1)
-	}
+	c.expel(mqtt.NotAuthorized)
 	return false
 }
 

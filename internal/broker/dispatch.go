@@ -48,7 +48,6 @@ type dispatcher struct {
 // routes is the part of a client that the apply goroutine owns.
 type routes struct {
 	name          replica.Conn            // the connection's name in the state machine; zero until the CONNECT is applied
-	stored        *replica.Session        // the state of a persistent session, until the client is admitted
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; not yet in the map above
 	snapshots     int32                   // chunks of snapshots that wait for their markers; meanwhile no message may be left out
@@ -181,11 +180,19 @@ func (d *dispatcher) closeEnded(e *replica.Effect, reason mqtt.ReasonCode) {
 	}
 }
 
-// admit connects a client, unless it was banned or its login was revoked after its CONNECT arrived.
-func (d *dispatcher) admit(c *client) {
-	stored := c.routes.stored
-	c.routes.stored = nil
-	if d.broker.refuseBanned(c) || c.refuseRevoked() || !c.outbox.admit(stored, d.resume(c, stored)) {
+// admit connects a client, unless it was banned or its login was revoked after its CONNECT arrived. The argument stored is the client's
+// persistent session, or nil if it has none.
+func (d *dispatcher) admit(c *client, stored *replica.Session) {
+	switch {
+	case d.broker.isBanned(c):
+		d.broker.counters.bannedConnects.Add(1)
+		c.refuse(&mqtt.Error{Code: mqtt.Banned})
+		return
+	case c.login != nil && !c.login.Stands():
+		d.broker.counters.expelled.Add(1)
+		c.refuse(&mqtt.Error{Code: mqtt.NotAuthorized})
+		return
+	case !c.outbox.admit(stored, d.resume(c, stored)):
 		return
 	}
 	if old := d.byID[c.id]; old != nil && old.close(mqtt.SessionTakenOver) {
@@ -204,7 +211,7 @@ func (b *Broker) admitUnordered(c *client, cmd *replica.Connect) {
 			c.refuse(errIDBound)
 			return
 		}
-		b.admit(c)
+		b.admit(c, nil)
 	})
 }
 

@@ -17,21 +17,18 @@ type submitter interface {
 
 func (h *handshake) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	if r.Outcome == replica.Stale {
-		return
-	}
 	c := h.client
-	if r.Outcome == replica.Refused {
+	switch r.Outcome {
+	case replica.Stale:
+	case replica.Applied:
+		made := r.Effects[indexOf(r.Effects, replica.Connected)]
+		c.routes.name = made.Conn
+		d.admit(c, made.Session)
+	case replica.Refused:
 		c.refuse(errIDBound)
-		return
-	}
-	if r.Outcome != replica.Applied {
+	default:
 		c.refuse(&mqtt.Error{Code: mqtt.QuotaExceeded})
-		return
 	}
-	made := r.Effects[indexOf(r.Effects, replica.Connected)]
-	c.routes.name, c.routes.stored = made.Conn, made.Session
-	d.admit(c)
 }
 
 func (u *publisher) applied(d *dispatcher, r *replica.Result) {

@@ -41,10 +41,15 @@ func (s *subscription) extras(m *replica.Message, at position) *entryExtras {
 	if s.order {
 		properties = at.properties(m)
 	}
-	if s.id == 0 {
-		return extras(nil, properties, s.sender)
+	return extras(idList(s.id), properties, s.sender)
+}
+
+// idList returns a list with the subscription identifier, or nil if that is 0.
+func idList(id uint32) []uint32 {
+	if id == 0 {
+		return nil
 	}
-	return extras([]uint32{s.id}, properties, s.sender)
+	return []uint32{id}
 }
 
 // extrasOf returns the entryExtras of a delivery, or nil.

@@ -52,10 +52,7 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 
 // receipt returns the message with the receipt, and the reason code for SUBACK.
 func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, error) {
-	message := &mqtt.Publish{Topic: p.Subscriptions[0].Filter}
-	if p.SubscriptionID != 0 {
-		message.SubscriptionIDs = []uint32{p.SubscriptionID}
-	}
+	message := &mqtt.Publish{Topic: p.Subscriptions[0].Filter, SubscriptionIDs: idList(p.SubscriptionID)}
 	q, err := receipt.ParseTopic(message.Topic)
 	if err != nil {
 		return nil, mqtt.TopicFilterInvalid, err
