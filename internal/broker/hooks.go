@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Hooks are functions of the program that embeds the broker. Any of them may be nil. They are not called for the
@@ -71,20 +72,14 @@ func (d Delivered) Payload() []byte { return bytes.Clone(d.message.Payload) }
 // Properties returns a copy of the properties that the publisher has sent, in wire form.
 func (d Delivered) Properties() []byte { return bytes.Clone(d.message.Properties) }
 
-func (h *Hooks) any() bool {
-	return h.Publish != nil || h.Subscribe != nil || h.observe()
-}
-
-func (h *Hooks) observe() bool {
-	return h.Connected != nil || h.Disconnected != nil || h.Delivered != nil
-}
-
 // prepareHooks sets up the ClientInfo and the observer that hooks need, if there are any hooks.
 func (c *client) prepareHooks() {
-	if c.program == nil && c.broker.config.Hooks.any() {
+	h := &c.broker.config.Hooks
+	observes := h.Connected != nil || h.Disconnected != nil || h.Delivered != nil
+	if c.program == nil && (observes || h.Publish != nil || h.Subscribe != nil) {
 		c.info = &ClientInfo{ID: c.id, User: c.user, Address: c.address, Version: byte(c.version)}
-		if c.broker.config.Hooks.observe() {
-			c.observer = c.newObserver()
+		if observes {
+			c.observer = &observer{hooks: h, client: c, room: pace.NewSignal()}
 		}
 	}
 }

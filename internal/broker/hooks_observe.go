@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker/hookcall"
@@ -23,33 +22,14 @@ type event func(ctx context.Context, h *Hooks, c *ClientInfo)
 //
 // Concurrency: safe for use by many goroutines.
 type observer struct {
-	hooks   *Hooks
-	client  *ClientInfo
-	running *atomic.Int64   // counts the goroutines of all clients' observers, except those stuck in a hook
-	failed  func(cause any) // disconnects the client
-	room    pace.Signal     // wakes the client's writer when there is room for more events
+	hooks  *Hooks
+	client *client
+	room   pace.Signal // wakes the client's writer when there is room for more events
 
 	mu      sync.Mutex
 	waiting []event // guarded by mu
 	runs    bool    // the goroutine is running; guarded by mu
 	stuck   bool    // a hook did not return; guarded by mu
-}
-
-func (c *client) newObserver() *observer {
-	return &observer{
-		hooks: &c.broker.config.Hooks, client: c.info, running: &c.broker.observers, failed: c.hookFailed, room: pace.NewSignal(),
-	}
-}
-
-// hookFailed disconnects a client after an observing hook has panicked. The argument cause is the panic's value, or nil if the hook did not
-// return in time.
-func (c *client) hookFailed(cause any) {
-	if cause == nil {
-		c.HookStuck()
-	} else {
-		c.HookPanicked(cause)
-	}
-	c.close(mqtt.ImplementationSpecificError)
 }
 
 func (o *observer) connected() {
@@ -103,7 +83,7 @@ func (o *observer) add(events ...event) (full bool) {
 	o.waiting = append(o.waiting, events...)
 	if !o.runs && len(o.waiting) > 0 {
 		o.runs = true
-		o.running.Add(1)
+		o.client.broker.observers.Add(1)
 		go o.run()
 	}
 	return len(o.waiting) > maxPendingEvents
@@ -132,7 +112,7 @@ func (o *observer) next() []event {
 	events := o.waiting
 	o.waiting = nil
 	if o.runs = len(events) > 0; !o.runs {
-		o.running.Add(-1)
+		o.client.broker.observers.Add(-1)
 	}
 	o.room.Raise()
 	return events
@@ -143,10 +123,11 @@ func (o *observer) call(s event) {
 	defer func() {
 		ctx.Cancel()
 		if cause := recover(); cause != nil {
-			o.failed(cause)
+			o.client.HookPanicked(cause)
+			o.client.close(mqtt.ImplementationSpecificError)
 		}
 	}()
-	s(ctx, o.hooks, o.client)
+	s(ctx, o.hooks, o.client.info)
 }
 
 // giveUp stops an observer whose hook did not return in time.
@@ -155,11 +136,12 @@ func (o *observer) giveUp() {
 	lost := o.runs && !o.stuck
 	if lost {
 		o.waiting, o.stuck = nil, true
-		o.running.Add(-1)
+		o.client.broker.observers.Add(-1)
 	}
 	o.mu.Unlock()
 	if lost {
-		o.failed(nil)
+		o.client.HookStuck()
+		o.client.close(mqtt.ImplementationSpecificError)
 	}
 }
 
