@@ -132,13 +132,6 @@ func (d *dispatcher) forgetClaim(c *client, k *claim) {
 	d.broker.proof.claims.Add(-1)
 }
 
-// forgetClaims forgets the claims of a client whose connection has ended.
-func (d *dispatcher) forgetClaims(c *client) {
-	for _, k := range c.claims() {
-		d.forgetClaim(c, k)
-	}
-}
-
 // tellClaimants tells this node's clients about the claims that a transaction has given them, or put them in line for.
 func (d *dispatcher) tellClaimants(r *replica.Result) {
 	if q, ok := r.Token.Owner.(*request); ok && r.Own && q.lease != nil {

@@ -111,8 +111,8 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	if err := h.identify(p); err != nil {
 		return err
 	}
-	if err := h.checkAvailable(); err != nil {
-		return err
+	if admits := c.broker.config.Admits; admits != nil && !admits(c.program != nil) {
+		return benignError{&mqtt.Error{Code: mqtt.ServerUnavailable, Detail: "this node does not take part in the cluster"}}
 	}
 	c.bridge = h.isBridge(p)
 	h.noteSecrets(p, false) // a failed login is logged, so find out first which names the log must hide
@@ -165,7 +165,14 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		return err
 	}
 	h.will = &checkedWill{m, in.instructions()}
-	return in.checkWill(c, m, own)
+	if in == nil {
+		return nil
+	}
+	code, err := in.check(c, m, own)
+	if code.Failed() {
+		return willRefusal{&mqtt.Error{Code: code, Detail: in.verdict.reason}}
+	}
+	return err
 }
 
 // identify assigns a client id where the client left it out [MQTT-3.1.3-6]. MQTT 3.1.1 allows that for clean sessions

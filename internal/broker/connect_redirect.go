@@ -47,14 +47,6 @@ func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 	return stay
 }
 
-// checkAvailable returns the error that refuses a new client while the node accepts none, or nil.
-func (h *handshake) checkAvailable() error {
-	if admits := h.client.broker.config.Admits; admits == nil || admits(h.client.program != nil) {
-		return nil
-	}
-	return benignError{&mqtt.Error{Code: mqtt.ServerUnavailable, Detail: "this node does not take part in the cluster"}}
-}
-
 // Dismiss disconnects all clients with 0x8B, so that they go to another node. Clients of an embedding program are included only if embedded
 // is true. It does not block, and works even if the goroutine that applies ordered commands hangs.
 func (b *Broker) Dismiss(embedded bool) {

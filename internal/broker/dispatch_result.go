@@ -71,11 +71,19 @@ func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {
 // releaser receives the results of a client's Release commands (PUBREL).
 type releaser struct{ client *client }
 
+// applied sends PUBCOMP for a PUBREL that the cluster has ordered, and frees its packet identifier.
 func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	if r.Outcome != replica.Stale {
-		s.client.released(r.Token.PacketID, r.Outcome)
+	if r.Outcome == replica.Stale {
+		return
 	}
+	o, answer := &s.client.outbox, &mqtt.Pubcomp{PacketID: r.Token.PacketID}
+	if r.Outcome == replica.Unknown {
+		d.broker.counters.unknownAcks.Add(1)
+		answer.Code = mqtt.PacketIdentifierNotFound
+	}
+	o.whileConnected(func() { _ = o.session.Release(answer.PacketID) }) // fails if the PUBLISH came on an earlier connection
+	o.sendControl(answer)
 }
 
 // applied handles the result of one chunk of a SUBSCRIBE's or UNSUBSCRIBE's filters (each chunk is one command), and sends SUBACK or
@@ -116,13 +124,6 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		d.awaitReplay(q, chunk[:len(chunk)-len(q.undecided)], paused)
 	}
 	d.replay, d.lazy, d.skipped = false, nil, false
-}
-
-func (s *ackReport) applied(d *dispatcher, r *replica.Result) {
-	d.effects(r, r.Effects)
-	if r.Outcome != replica.Stale {
-		s.sent()
-	}
 }
 
 func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {

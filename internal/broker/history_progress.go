@@ -56,7 +56,8 @@ func (b *Broker) sendProgress(last uint64) {
 			for c := range b.progress {
 				b.progress.send(c, m)
 			}
-			last, more = m.Index(), b.progress.prune()
+			maps.DeleteFunc(b.progress, func(c *client, _ history.MessageID) bool { return !c.outbox.isConnected() })
+			last, more = m.Index(), len(b.progress) > 0
 		})
 		if err != nil || b.quit.Err() != nil {
 			return
@@ -72,12 +73,6 @@ func (b *Broker) awaitProgress(index uint64) {
 	for pace.Sleep(ctx, growthPoll); ctx.Err() == nil && !b.config.History.Outgrows(index); {
 		pace.Sleep(ctx, growthPoll)
 	}
-}
-
-// prune removes the clients that have left, and reports whether any remain.
-func (p progressClients) prune() bool {
-	maps.DeleteFunc(p, func(c *client, _ history.MessageID) bool { return !c.outbox.isConnected() })
-	return len(p) > 0
 }
 
 // send sends a progress message to a client, if the client wants them and its position has changed. A client that has messages queued is

@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -292,7 +293,9 @@ func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Star
 // disconnect closes the connection with the error as its reason string.
 func (h *historyReader) disconnect(err error) {
 	if c := h.client; c.closeExplained(mqtt.ImplementationSpecificError, explain(err)) {
-		c.recordHistoryGap(err)
+		if gap, ok := errors.AsType[*history.GapError](err); ok {
+			c.recordLoss(loss.HistoryGap, max(gap.Next, gap.From+1)-gap.From)
+		}
 		c.logRefusal("reader of the history disconnected", zap.Error(err))
 	}
 }

@@ -67,8 +67,12 @@ func (o *outbox) report() {
 	})
 }
 
-// sent runs when the report has been ordered. It sends PUBREL for the messages whose PUBREC was in the report.
-func (r *ackReport) sent() {
+// applied runs when the report has been ordered. It sends PUBREL for the messages whose PUBREC was in the report.
+func (r *ackReport) applied(d *dispatcher, result *replica.Result) {
+	d.effects(result, result.Effects)
+	if result.Outcome == replica.Stale {
+		return
+	}
 	o := &r.client.outbox
 	o.whileConnected(func() {
 		for _, id := range o.session.Reported(r.report) {

@@ -250,18 +250,6 @@ func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
 	return in, nil
 }
 
-// checkWill checks the instructions of a will as check does, and returns the error that refuses the CONNECT.
-func (in *instructed) checkWill(c *client, m *replica.Message, own string) error {
-	if in == nil {
-		return nil
-	}
-	code, err := in.check(c, m, own)
-	if code.Failed() {
-		return willRefusal{&mqtt.Error{Code: code, Detail: in.verdict.reason}}
-	}
-	return err
-}
-
 // willRefusal refuses a CONNECT because of the instructions of its will. CONNACK has the detail as its reason string.
 type willRefusal struct{ refusal *mqtt.Error }
 

@@ -146,22 +146,6 @@ func (c *client) onPubrel(p *mqtt.Pubrel) error {
 	return c.reply(answer)
 }
 
-// released sends PUBCOMP for a PUBREL that the cluster has ordered.
-func (c *client) released(id uint16, outcome replica.Outcome) {
-	answer := &mqtt.Pubcomp{PacketID: id}
-	if outcome == replica.Unknown {
-		c.broker.counters.unknownAcks.Add(1)
-		answer.Code = mqtt.PacketIdentifierNotFound
-	}
-	c.outbox.release(id)
-	c.outbox.sendControl(answer)
-}
-
-// release frees the packet identifier of a PUBLISH at QoS 2.
-func (o *outbox) release(id uint16) {
-	o.whileConnected(func() { _ = o.session.Release(id) }) // fails if the PUBLISH came on an earlier connection
-}
-
 // isFresh passes a PUBLISH at QoS 1 or 2 to the session, and reports whether it is a new message. It blocks while too
 // much is unacknowledged or unsent.
 func (o *outbox) isFresh(p *mqtt.Publish) (fresh bool, err error) {

@@ -1,11 +1,9 @@
 package broker
 
 import (
-	"errors"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
-	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
@@ -60,12 +58,5 @@ func (c *client) closeSlow(reason mqtt.ReasonCode) {
 	c.outbox.whileConnected(func() { c.outbox.slow = true })
 	if c.close(reason) {
 		c.broker.counters.slowReaders.Add(1)
-	}
-}
-
-// recordHistoryGap records a loss if err says that the history has a gap.
-func (c *client) recordHistoryGap(err error) {
-	if gap, ok := errors.AsType[*history.GapError](err); ok {
-		c.recordLoss(loss.HistoryGap, max(gap.Next, gap.From+1)-gap.From)
 	}
 }

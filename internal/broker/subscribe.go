@@ -250,7 +250,9 @@ func (d *dispatcher) removeChunk(c *client) (more bool) {
 		}
 		d.drop(c, filter)
 	}
-	d.forgetClaims(c)
+	for _, k := range c.claims() {
+		d.forgetClaim(c, k)
+	}
 	return false
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -43,11 +42,17 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 		}
 	}
 	c.outbox.sendControl(answer)
-	if err == nil {
-		m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
-		return c.pushFromReader(entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil, false)}, 0, 0))
+	if err != nil {
+		return nil
 	}
-	return nil
+	m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
+	e := entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil, false)}, 0, 0)
+	// Only the goroutine that applies ordered commands may add to the count of bytes in all clients' queues (queueTotal).
+	return c.broker.config.State.Do(func(*replica.Machine) {
+		c.outbox.push(&e)
+		c.broker.queued.flush()
+		c.outbox.wake()
+	})
 }
 
 // receipt returns the message with the receipt, and the reason code for SUBACK.
@@ -129,14 +134,4 @@ func (c *client) issueWithinShare(issuer *receipt.Issuer, q receipt.Request) ([]
 	}
 	defer c.account().Charge(PoolReceipts, -1)
 	return issuer.Issue(c.ctx, q, c.permitReceipt)
-}
-
-// pushFromReader queues an entry from the client's reader goroutine. It does so through the goroutine that applies ordered commands,
-// because only that goroutine may add to the count of bytes in all clients' queues (queueTotal).
-func (c *client) pushFromReader(e session.Entry[outgoing]) error {
-	return c.broker.config.State.Do(func(*replica.Machine) {
-		c.outbox.push(&e)
-		c.broker.queued.flush()
-		c.outbox.wake()
-	})
 }

@@ -115,7 +115,10 @@ func (k *Call) returned(err *error) {
 		*err = ErrFailed
 	}
 	if k.cell == nil || !k.cell.call.CompareAndSwap(k, nil) {
-		k.watcher.end(k)
+		if !k.watcher.finish(k) { // the reader was abandoned
+			runtime.Goexit()
+		}
+		k.stop()
 		k.source.TakeTurn()
 	}
 	k.Cancel()
@@ -184,7 +187,7 @@ func (w *Watcher) check(seen []*Call) (some, slow bool) {
 func (w *Watcher) evict(c *cell, k *Call) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if c.call.CompareAndSwap(k, nil) { // if the hook returns now, its reader waits for mu in Watcher.end
+	if c.call.CompareAndSwap(k, nil) { // if the hook returns now, its reader waits for mu in Watcher.finish
 		w.begin(k)
 	}
 }
@@ -201,14 +204,6 @@ func (w *Watcher) begin(k *Call) {
 	k.source.Pause()
 	k.blocking = true
 	k.stop = context.AfterFunc(k.get(), func() { time.AfterFunc(Grace, func() { w.abandon(k) }) })
-}
-
-// end completes a call whose reader has no turn. If the reader was abandoned, end exits the calling goroutine.
-func (w *Watcher) end(k *Call) {
-	if !w.finish(k) {
-		runtime.Goexit()
-	}
-	k.stop()
 }
 
 // finish marks a call whose reader has no turn as over, and reports whether it was still in progress. Both the hook's return and its

@@ -48,16 +48,11 @@ func (f *flights) number(id uint16) uint64 {
 
 // at returns the state of the message with a delivery number, or nil if it is not in flight.
 func (f *flights) at(number uint64) *progress {
-	index := f.search(number)
+	index := sort.Search(f.list.Len(), func(i int) bool { return f.list.At(i).number >= number })
 	if index == f.list.Len() || f.list.At(index).number != number {
 		return nil
 	}
 	return &f.list.At(index).state
-}
-
-// search returns the index of the first flight with that number or a higher one.
-func (f *flights) search(number uint64) int {
-	return sort.Search(f.list.Len(), func(i int) bool { return f.list.At(i).number >= number })
 }
 
 // remove removes a flight and returns its last state. Its list element stays until all older flights are removed too.
