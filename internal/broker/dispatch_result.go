@@ -17,21 +17,18 @@ type submitter interface {
 
 func (h *handshake) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	if r.Outcome == replica.Stale {
-		return
-	}
 	c := h.client
-	if r.Outcome == replica.Refused {
+	switch r.Outcome {
+	case replica.Stale:
+	case replica.Applied:
+		made := r.Effects[indexOf(r.Effects, replica.Connected)]
+		c.routes.name = made.Conn
+		d.admit(c, made.Session)
+	case replica.Refused:
 		c.refuse(errIDBound)
-		return
-	}
-	if r.Outcome != replica.Applied {
+	default:
 		c.refuse(&mqtt.Error{Code: mqtt.QuotaExceeded})
-		return
 	}
-	made := r.Effects[indexOf(r.Effects, replica.Connected)]
-	c.routes.name, c.routes.stored = made.Conn, made.Session
-	d.admit(c)
 }
 
 func (u *publisher) applied(d *dispatcher, r *replica.Result) {
@@ -74,11 +71,19 @@ func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {
 // releaser receives the results of a client's Release commands (PUBREL).
 type releaser struct{ client *client }
 
+// applied sends PUBCOMP for a PUBREL that the cluster has ordered, and frees its packet identifier.
 func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	if r.Outcome != replica.Stale {
-		s.client.released(r.Token.PacketID, r.Outcome)
+	if r.Outcome == replica.Stale {
+		return
 	}
+	o, answer := &s.client.outbox, &mqtt.Pubcomp{PacketID: r.Token.PacketID}
+	if r.Outcome == replica.Unknown {
+		d.broker.counters.unknownAcks.Add(1)
+		answer.Code = mqtt.PacketIdentifierNotFound
+	}
+	o.whileConnected(func() { _ = o.session.Release(answer.PacketID) }) // fails if the PUBLISH came on an earlier connection
+	o.sendControl(answer)
 }
 
 // applied handles the result of one chunk of a SUBSCRIBE's or UNSUBSCRIBE's filters (each chunk is one command), and sends SUBACK or
@@ -119,13 +124,6 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		d.awaitReplay(q, chunk[:len(chunk)-len(q.undecided)], paused)
 	}
 	d.replay, d.lazy, d.skipped = false, nil, false
-}
-
-func (s *ackReport) applied(d *dispatcher, r *replica.Result) {
-	d.effects(r, r.Effects)
-	if r.Outcome != replica.Stale {
-		s.sent()
-	}
 }
 
 func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
