@@ -103,7 +103,7 @@ func listAside(dir string) []string {
 
 // withPrefix returns the sorted paths of the entries in path's parent directory whose names begin with the last element of path.
 func withPrefix(path string) (all []string, err error) {
-	parent, prefix := filepath.Split(path)
+	parent, prefix := filepath.Dir(path), filepath.Base(path)
 	entries, err := os.ReadDir(parent)
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), prefix) {

@@ -119,6 +119,23 @@ func TestSetAsideKeepsTwo(t *testing.T) {
 	}
 }
 
+func TestSetAsideWithARelativePath(t *testing.T) {
+	for _, dir := range []string{"data", "./data", "data/", "."} {
+		t.Run(dir, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			for n := range maxAside + 1 {
+				open(t, dir).Close()
+				if _, err := SetAside(dir, fmt.Sprint(n)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if all := listAside(dir); len(all) != maxAside {
+				t.Errorf("set aside: %q", all)
+			}
+		})
+	}
+}
+
 // TestContentsAreSetAside: after a crash at any step, the rest can be set aside again, or is a new directory.
 func TestContentsAreSetAside(t *testing.T) {
 	names := []string{nameState, nameLog, nameFetch, nameInstall, nameVersion}
