@@ -177,14 +177,7 @@ func (p *peers) SetPeers(r *node.PeerSet) node.Transport {
 }
 
 // hasPeers reports whether the node has had a peer since its start.
-func (p *peers) hasPeers() bool {
-	select {
-	case <-p.firstPeer:
-		return true
-	default:
-		return false
-	}
-}
+func (p *peers) hasPeers() bool { return pace.Closed(p.firstPeer) }
 
 // listenRetry is how long a node that was alone waits before it tries again to open its cluster port for new members.
 const listenRetry = 5 * time.Second

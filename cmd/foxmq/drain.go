@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -56,10 +55,7 @@ func awaitDrained(cmd *cobra.Command, node *adminClient) error {
 	lastHealthy := time.Now() // when the node last had no problem
 	for printed := 0; ; time.Sleep(250 * time.Millisecond) {
 		var p drain.Progress
-		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/drain", nil)
-		if err == nil {
-			err = json.Unmarshal(answer, &p)
-		}
+		err := node.call(cmd.Context(), http.MethodGet, "/v1/drain", nil, &p)
 		if p.Problem == "" {
 			lastHealthy = time.Now()
 		}

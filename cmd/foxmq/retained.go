@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -25,10 +24,7 @@ func listRetained(cmd *cobra.Command, node *adminClient, args []string) error {
 			Data []struct{ Topic string }
 			Meta struct{ Cursor string }
 		}
-		answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/retained?"+query.Encode(), nil)
-		if err == nil {
-			err = json.Unmarshal(answer, &page)
-		}
+		err := node.call(cmd.Context(), http.MethodGet, "/v1/retained?"+query.Encode(), nil, &page)
 		for _, m := range page.Data {
 			fmt.Fprintln(cmd.OutOrStdout(), printable(m.Topic))
 		}

@@ -104,10 +104,7 @@ func (t *tracing) run() error {
 // the incomplete ones too. A message that gets more steps later is printed again.
 func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
 	var log trace.Log
-	answer, err := t.node.ask(ctx, http.MethodGet, "/v1/traces/"+t.spec.Name, nil)
-	if err == nil {
-		err = json.Unmarshal(answer, &log)
-	}
+	err = t.node.call(ctx, http.MethodGet, "/v1/traces/"+t.spec.Name, nil, &log)
 	for _, s := range log.Silent {
 		if !t.silent[s.Node] {
 			t.silent[s.Node] = true

@@ -172,9 +172,6 @@ func askMay(cmd *cobra.Command, node *adminClient, q *users.Question) (a admin.A
 		"user": {q.User}, "client": {q.Client}, "action": {cmd.Flags().Arg(1)}, "topic": {q.Topic},
 		"qos": {strconv.Itoa(int(q.QoS))}, "retain": {strconv.FormatBool(q.Retain)},
 	}
-	answer, err := node.ask(cmd.Context(), http.MethodGet, "/v1/may?"+query.Encode(), nil)
-	if err == nil {
-		err = json.Unmarshal(answer, &a)
-	}
+	err = node.call(cmd.Context(), http.MethodGet, "/v1/may?"+query.Encode(), nil, &a)
 	return a, err
 }

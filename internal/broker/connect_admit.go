@@ -7,6 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // orderConnect submits the CONNECT and waits until it is applied. Only then do all nodes count the client as connected.
@@ -65,7 +66,7 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	defer timeout.Stop()
 	poll := time.NewTicker(quorumPoll)
 	defer poll.Stop()
-	for c.ctx.Err() == nil && !h.isAdmitted() {
+	for c.ctx.Err() == nil && !pace.Closed(h.admitted) {
 		if c.expiry == 0 && c.broker.config.State.Stalled() && h.startClean(cmd) {
 			c.broker.admitUnordered(c, cmd)
 		}
@@ -74,25 +75,16 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 		case <-c.ctx.Done():
 		case <-poll.C:
 		case <-timeout.C:
-			if !h.isAdmitted() {
+			if !pace.Closed(h.admitted) {
 				c.broker.counters.connectTimeouts.Add(1)
 				c.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})
 			}
 		}
 	}
-	if !h.isAdmitted() { // a client whose CONNACK is queued counts as connected even if it is closed at once, or its will would be dropped
+	if !pace.Closed(h.admitted) { // a client whose CONNACK is queued counts as connected even if it is closed at once, or its will would be dropped
 		return errRefused
 	}
 	return nil
-}
-
-func (h *handshake) isAdmitted() bool {
-	select {
-	case <-h.admitted:
-		return true
-	default:
-		return false
-	}
 }
 
 // startClean reports whether the CONNECT is a clean start, and changes it into one if no session is stored for the client. Without a

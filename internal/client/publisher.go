@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // ErrUncertain is the result of a publish that was sent, but may or may not have been ordered.
@@ -135,23 +136,14 @@ func (s *Sent) Result() (Position, error) { return s.position, s.err }
 
 // NoRecipient reports whether the message was sent to $to/<client id>, and its result says that no such client exists. Only an in-process
 // connection reports this.
-func (s *Sent) NoRecipient() bool {
-	select {
-	case <-s.done:
-		return s.absent
-	default:
-		return false
-	}
-}
+func (s *Sent) NoRecipient() bool { return pace.Closed(s.done) && s.absent }
 
 // Wait waits for the result. If ctx ends first, it returns the error of ctx.
 func (s *Sent) Wait(ctx context.Context) (Position, error) {
 	select {
 	case <-s.done:
 	case <-ctx.Done():
-		select {
-		case <-s.done:
-		default:
+		if !pace.Closed(s.done) {
 			return Position{}, ctx.Err()
 		}
 	}

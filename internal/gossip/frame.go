@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
 // frameHeader is the size of the big-endian length that precedes each frame. A frame holds a hello (see hello.go), a message or a request.
@@ -35,19 +36,11 @@ func readFrame(r io.Reader, limit int) ([]byte, error) {
 	if length == 0 || length > limit {
 		return nil, &frameError{length, limit}
 	}
-	body := make([]byte, min(length, maxPrealloc))
-	for have := 0; ; {
-		n, err := io.ReadFull(r, body[have:])
-		if err != nil {
-			return nil, fmt.Errorf("read frame: %w", err)
-		}
-		if have += n; have == length {
-			return body, nil
-		}
-		grown := make([]byte, min(length, 2*have))
-		copy(grown, body)
-		body = grown
+	body, err := codec.ReadAnnounced(r, length, maxPrealloc)
+	if err != nil {
+		return nil, fmt.Errorf("read frame: %w", err)
 	}
+	return body, nil
 }
 
 // beginFrame appends space for a frame's header; endFrame fills it in once the body is appended.

@@ -23,7 +23,6 @@ package gossip
 import (
 	"cmp"
 	"context"
-	"crypto/hkdf"
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
@@ -125,13 +124,14 @@ func (t *Transport) Run(ctx context.Context) error {
 		}
 	}
 	defer func() { _ = conn.Close() }()
-	resetKey, err := t.resetKey()
+	// With the key for stateless resets (RFC 9000 §10.3), a node that has crashed tells its peers that their old connections are dead.
+	resetKey, err := tlsutil.Derive(t.cfg.Key, "foxmq gossip stateless reset")
 	if err != nil {
-		return err
+		return fmt.Errorf("derive reset key: %w", err)
 	}
 	t.quic = &quic.Transport{
 		Conn:                socket.Offload(conn),
-		StatelessResetKey:   resetKey,
+		StatelessResetKey:   (*quic.StatelessResetKey)(resetKey),
 		ConnContext:         t.admit,
 		VerifySourceAddress: func(net.Addr) bool { return t.entrance.crowded(time.Now()) },
 	}
@@ -190,20 +190,6 @@ func (t *Transport) stop(listener *quic.Listener) {
 	_ = listener.Close()
 	_ = t.quic.Close()
 	t.wg.Wait()
-}
-
-// resetKey derives the key for stateless resets (RFC 9000 §10.3) from the node's key, so that after a crash the node
-// can tell its peers that their old connections are dead.
-func (t *Transport) resetKey() (*quic.StatelessResetKey, error) {
-	secret, err := t.cfg.Key.Bytes()
-	if err != nil {
-		return nil, fmt.Errorf("derive reset key: %w", err)
-	}
-	key, err := hkdf.Key(sha256.New, secret, nil, "foxmq gossip stateless reset", len(quic.StatelessResetKey{}))
-	if err != nil {
-		return nil, fmt.Errorf("derive reset key: %w", err)
-	}
-	return (*quic.StatelessResetKey)(key), nil
 }
 
 // QUIC receive windows in bytes. They start large, so that on a long-distance connection a burst of events need not wait for them to grow.

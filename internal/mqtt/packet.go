@@ -94,19 +94,7 @@ func (d *decoder) checkFirst(first byte) {
 
 func (v Version) known() bool { return v == V31 || v == V311 || v == V5 }
 
-// decode decodes a packet's body. After an error the packet is invalid.
-func (d *decoder) decode(first byte) Packet {
-	if d.packet == TypePublish {
-		p := &Publish{}
-		d.publish(p, first)
-		return p
-	}
-	p := d.control()
-	d.end()
-	return p
-}
-
-// control decodes the body of any packet but PUBLISH.
+// control decodes the body of any packet but PUBLISH. After an error the packet is invalid.
 func (d *decoder) control() Packet {
 	switch d.packet {
 	case TypeConnect:

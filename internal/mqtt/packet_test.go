@@ -266,7 +266,15 @@ func TestUserPropertiesAll(t *testing.T) {
 func Decode(first byte, body []byte, v Version) (Packet, error) {
 	d := decoder{rest: body, version: v, packet: Type(first >> 4)}
 	d.checkFirst(first)
-	p := d.decode(first)
+	var p Packet
+	if d.packet == TypePublish {
+		message := &Publish{}
+		d.publish(message, first)
+		p = message
+	} else {
+		p = d.control()
+		d.end()
+	}
 	if d.err != nil {
 		return nil, d.err
 	}

@@ -136,7 +136,8 @@ func (r *Reader) decode(d *decoder, first byte, body []byte) (Packet, error) {
 		r.puback = Ack{PacketID: d.packetID()}
 		p = (*Puback)(&r.puback)
 	default:
-		p = d.decode(first)
+		p = d.control()
+		d.end()
 	}
 	if d.err != nil {
 		if r.lenient && !d.lenient { // lenient decoding is a second attempt, so valid packets are not slowed down

@@ -133,7 +133,7 @@ func (h *Host) Confirm(ctx context.Context) error {
 func (h *Host) Backup(ctx context.Context, of backup.Source, to io.Writer) error {
 	for {
 		err := h.Node().Backup(ctx, of, to) // ErrStopped is only returned before anything is written
-		if !errors.Is(err, ErrStopped) || closed(h.done) || !pace.Sleep(ctx, tickEvery) {
+		if !errors.Is(err, ErrStopped) || pace.Closed(h.done) || !pace.Sleep(ctx, tickEvery) {
 			return err
 		}
 	}
@@ -144,15 +144,6 @@ func (b *shared) wake() { b.wakes.Raise() }
 
 // Pool returns the pool to which commands are submitted. The Consumer receives their results.
 func (b *shared) Pool() *txpool.Pool { return b.pool }
-
-func closed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}
 
 // Graph returns the recorder of the hashgraph as this node sees it.
 func (b *shared) Graph() *graph.Recorder { return b.graph }

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -116,14 +117,7 @@ func (n *Node) WaitEnd() int {
 }
 
 // Alive reports whether the node runs.
-func (n *Node) Alive() bool {
-	select {
-	case <-n.done:
-		return false
-	default:
-		return true
-	}
-}
+func (n *Node) Alive() bool { return !pace.Closed(n.done) }
 
 // Await waits until holds returns true. It fails the test if that takes too long or the node ends.
 func (n *Node) Await(what string, holds func() bool) {

@@ -98,9 +98,7 @@ func Connect(t testing.TB, addr string, c mqtt.Connect) *Raw {
 func TryConnect(t testing.TB, addr string, c mqtt.Connect) *Raw {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", addr, Patience)
-	if err != nil {
-		t.Fatal(err)
-	}
+	Must(t, err)
 	return TryConnectThrough(t, conn, c)
 }
 

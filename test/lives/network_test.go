@@ -13,6 +13,7 @@ import (
 	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"github.com/foxmq/foxmq/internal/listener/inproc"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // network connects all machines of a life. Datagrams are delayed, and may be lost. TCP connections have no delay. They end when a side
@@ -228,7 +229,7 @@ type listener struct {
 func (l *listener) offer(c net.Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if isClosed(l.closed) || len(l.backlog) == cap(l.backlog) {
+	if pace.Closed(l.closed) || len(l.backlog) == cap(l.backlog) {
 		return false
 	}
 	l.backlog <- c
@@ -247,7 +248,7 @@ func (l *listener) Accept() (net.Conn, error) {
 func (l *listener) Close() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !isClosed(l.closed) {
+	if !pace.Closed(l.closed) {
 		close(l.closed)
 	}
 	for {
@@ -261,12 +262,3 @@ func (l *listener) Close() error {
 }
 
 func (l *listener) Addr() net.Addr { return l.addr }
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
-}

@@ -8,6 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
@@ -173,7 +174,7 @@ func (s *storm) hostsOf(list *membership.List) (hosts []*host) {
 
 // keepApproving is the operator of one member. It repeats its approval until the node has taken it, or the list is in force.
 func (s *storm) keepApproving(h *host, book string, late time.Duration, inForce <-chan struct{}) {
-	for s.sleep(late); !isClosed(inForce); s.sleep(time.Second) {
+	for s.sleep(late); !pace.Closed(inForce); s.sleep(time.Second) {
 		if _, err := h.request("PUT /v1/members/approval", map[string]any{"address_book": book, "seconds": 7 * 24 * 3600}); err == nil {
 			return
 		}
@@ -189,10 +190,10 @@ func (s *storm) awaitList(next *membership.List, hosts []*host, over <-chan stru
 		}
 		return err
 	}
-	for !isClosed(over) && inForce() != nil {
+	for !pace.Closed(over) && inForce() != nil {
 		s.sleep(time.Second)
 	}
-	if isClosed(over) {
+	if pace.Closed(over) {
 		s.await("the next list is in force", readyWithin, inForce)
 	}
 }

@@ -149,12 +149,7 @@ func (g *gate) enter(seq uint64, stop <-chan struct{}) bool {
 		}
 	}
 	g.full.Store(false)
-	select {
-	case <-stop:
-		return false
-	default:
-		return true
-	}
+	return !pace.Closed(stop)
 }
 
 // leave records that a subscriber has received message number seq. It wakes a waiting publisher only once per half window.

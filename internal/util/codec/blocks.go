@@ -28,16 +28,21 @@ func ReadBlock(r *bufio.Reader, limit int) ([]byte, error) {
 	if length > uint64(limit) {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d allowed", ErrMalformed, length, limit)
 	}
-	b := make([]byte, min(int(length), firstAlloc))
+	return ReadAnnounced(r, int(length), firstAlloc)
+}
+
+// ReadAnnounced reads as many bytes as a sender has announced. It allocates at most first bytes before they arrive.
+func ReadAnnounced(r io.Reader, length, first int) ([]byte, error) {
+	b := make([]byte, min(length, first))
 	for have := 0; ; {
 		n, err := io.ReadFull(r, b[have:])
 		if err != nil {
 			return nil, err
 		}
-		if have += n; have == int(length) {
+		if have += n; have == length {
 			return b, nil
 		}
-		grown := make([]byte, min(int(length), 2*have))
+		grown := make([]byte, min(length, 2*have))
 		copy(grown, b)
 		b = grown
 	}

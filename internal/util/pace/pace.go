@@ -81,3 +81,13 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
 
 // Sleep waits for d, or until ctx ends. It returns false if ctx has ended.
 func Sleep(ctx context.Context, d time.Duration) bool { return Signal(nil).Wait(ctx, d) }
+
+// Closed reports whether a channel is closed, without waiting. Nothing may be sent on the channel.
+func Closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // diskSize is the size of a node's file system. Its image is a sparse file.
@@ -31,9 +33,7 @@ func mountDisks(t testing.TB, nodes int) string {
 	base := t.TempDir()
 	for i := range nodes {
 		dir := filepath.Join(base, strconv.Itoa(i))
-		if err := mount(dir); err != nil {
-			t.Fatal(err)
-		}
+		kit.Must(t, mount(dir))
 		t.Cleanup(func() {
 			if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
 				t.Error(err)
@@ -79,9 +79,7 @@ func (s *Trial) HarmDisk(kind string, node int) (mend func()) {
 func Fill(t testing.TB, dir string) (remove func()) {
 	t.Helper()
 	file, err := os.Create(filepath.Join(dir, "filling"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, err)
 	defer file.Close()
 	for end, size := int64(0), int64(64<<20); size > 0; {
 		switch err := syscall.Fallocate(int(file.Fd()), 0, end, size); {
@@ -109,9 +107,7 @@ func freeze(t testing.TB, dir string) (thaw func()) {
 	cmd.Stderr = os.Stderr
 	in, errIn := cmd.StdinPipe()
 	out, errOut := cmd.StdoutPipe()
-	if err := errors.Join(errIn, errOut, cmd.Start()); err != nil {
-		t.Fatal(err)
-	}
+	kit.Must(t, errors.Join(errIn, errOut, cmd.Start()))
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Fatalf("cannot freeze %s: %v", dir, cmd.Wait())
 	}

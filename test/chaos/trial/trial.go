@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/test/chaos/roam"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // NodeTimeout is the --node-timeout of a trial's nodes, unless Config.Flags sets another.
@@ -100,9 +101,7 @@ func (s *Trial) startClients() {
 		c.Publishers = append(c.Publishers, roam.NewPublisher(client, i, s.config.Pace))
 	}
 	s.t.Cleanup(c.Stop)
-	if err := c.Start(context.Background()); err != nil {
-		s.t.Fatal(err)
-	}
+	kit.Must(s.t, c.Start(context.Background()))
 }
 
 // members is the number of clients in the shared subscription.

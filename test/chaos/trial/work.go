@@ -88,9 +88,7 @@ func (s *Trial) startWork() {
 func (s *Trial) applyBridges(config string) {
 	s.t.Helper()
 	file := filepath.Join(s.t.TempDir(), "bridges.toml")
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
+	kit.Must(s.t, os.WriteFile(file, []byte(config), 0o600))
 	var out []byte
 	if !kit.Comes(kit.Patience, func() bool {
 		var err error
