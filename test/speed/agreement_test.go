@@ -25,7 +25,7 @@ import (
 
 var (
 	peerDelay  = flag.Duration("delay", 5*time.Millisecond, "one-way `time` between the nodes of OF=agreement")
-	peerJitter = flag.Duration("jitter", 0, "longest `time` that is added to -delay at random")
+	peerJitter = flag.Duration("jitter", 0, "mean of an exponentially distributed `time` that is added to -delay; packets keep their order")
 	peerLoss   = flag.Float64("loss", 0, "`share` of the packets between the nodes of OF=agreement that are lost, such as 0.01")
 )
 
@@ -36,12 +36,11 @@ func TestAgreement(t *testing.T) {
 		t.Fatal("-delay, -jitter and -loss must be at least 0, and -loss less than 1")
 	}
 	limitGenerator(t)
-	lan := newLAN(t)
-	lan.jitter, lan.loss = *peerJitter, *peerLoss
+	lan, between := newLAN(t), link{Delay: *peerDelay, Jitter: *peerJitter, Loss: *peerLoss}
 	synced := lan.foxmq("sync", "four nodes, `sync`", 4, "--durability", "sync")
 	synced.storage = "log on disk, `sync`"
 	targets := []target{lan.foxmq("four", "four nodes", 4), synced}
-	setup := fmt.Sprintf("medians of %d × %v; between the nodes %v one way, jitter %v, loss %g %%",
+	setup := fmt.Sprintf("medians of %d × %v; between the nodes %v one way, mean jitter %v, loss %g %%",
 		*rounds, *duration, *peerDelay, *peerJitter, 100**peerLoss)
 	if version := etcdVersion(); version != "" {
 		targets, setup = append(targets, lan.etcd()), setup+"; etcd "+version
@@ -49,12 +48,12 @@ func TestAgreement(t *testing.T) {
 		setup += "; etcd is not installed (Debian: etcd-server), so it has no column"
 	}
 	report(setup, compare(t, []trial{
-		{name: "writes", run: conditionalWrites, delay: *peerDelay, rows: []row{
+		{name: "writes", run: conditionalWrites, link: between, rows: []row{
 			{fmt.Sprintf("conditional writes to %s keys, %d B", count(writeKeys), writeSize), writeRate, nil},
 			{"… p50", p50, nil},
 			{"… cores of the load generator", generatorCores, nil},
 		}},
-		{name: "handover", run: handovers, delay: *peerDelay, rows: []row{
+		{name: "handover", run: handovers, link: between, rows: []row{
 			{"a lock passes to another node: p50", p50, nil},
 			{"… p99", p99, nil},
 		}},

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 )
 
 // trial is a measurement that gives some rows of a comparison.
@@ -15,10 +14,10 @@ type trial struct {
 	name     string
 	run      func(*testing.T, broker) sample
 	rows     []row
-	delay    time.Duration // between the nodes, one way
-	without  []string      // targets to which it does not apply
-	once     bool          // one round, because it takes long or repeats itself
-	together bool          // all targets at the same time, because it only waits
+	link     link     // between the nodes
+	without  []string // targets to which it does not apply
+	once     bool     // one round, because it takes long or repeats itself
+	together bool     // all targets at the same time, because it only waits
 }
 
 type row struct {
@@ -67,7 +66,7 @@ func (tr trial) measure(t *testing.T, targets []target) samples {
 	var mu sync.Mutex
 	run := func(b target) {
 		s := sample{problem: "the run failed"}
-		t.Run(tr.name+"-"+b.name, func(t *testing.T) { s = tr.run(t, b.start(t, tr.delay)) })
+		t.Run(tr.name+"-"+b.name, func(t *testing.T) { s = tr.run(t, b.start(t, tr.link)) })
 		fmt.Printf("%-10s %-10s %s  %s\n", tr.name, b.name, strings.Join(s.text, ", "), s.problem)
 		mu.Lock()
 		defer mu.Unlock()

@@ -26,8 +26,8 @@ func etcdVersion() string {
 
 // etcd is a cluster of three members with default settings, each of which has a host.
 func (l *lan) etcd() target {
-	return target{"etcd", "etcd, three members", "log on disk, synced", func(t *testing.T, delay time.Duration) (b broker) {
-		hosts := l.hosts(t, "etcd", 3, delay)
+	return target{"etcd", "etcd, three members", "log on disk, synced", func(t *testing.T, between link) (b broker) {
+		hosts := l.hosts(t, "etcd", 3, between)
 		var members []string
 		for i, h := range hosts {
 			members = append(members, fmt.Sprintf("m%d=http://%s:2380", i, h.forPeers))

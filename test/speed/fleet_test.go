@@ -28,7 +28,7 @@ func TestFleet(t *testing.T) {
 	needFigures(t)
 	targets := []target{foxmq("four", "four nodes", *program, 4), foxmq("one", "one node", *program, 1)}
 	if mosquittoPath() != "" {
-		targets = append(targets, target{mosquitto.name, mosquitto.title, mosquitto.storage, func(*testing.T, time.Duration) broker {
+		targets = append(targets, target{mosquitto.name, mosquitto.title, mosquitto.storage, func(*testing.T, link) broker {
 			return broker{} // it needs its password file first
 		}})
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -42,29 +43,21 @@ var (
 	cpuPerMessage  = figure{"CPU a message", seconds}
 	sentPerMessage = figure{"sent a message", scaled(1, "%.0f B")}
 	diskPerMessage = figure{"written a message", scaled(1, "%.0f B")}
-
-	// sentToPeers finds the ninth counter of the interface, which is the number of bytes that it has sent.
-	sentToPeers   = regexp.MustCompile(`peers:(?:\s*\d+\s){8}\s*(\d+)`)
-	writtenToDisk = regexp.MustCompile(`\nwrite_bytes: (\d+)`)
 )
 
 // steadyTrial publishes at a fixed rate, and measures what a message costs the average node.
 func steadyTrial(name string, perSecond int) trial {
 	w := bench.Workload{Publishers: 10, Subscribers: 10, QoS: 1, Size: 256, Window: 10_000, Inflight: 1000, Rate: perSecond}
 	run := func(t *testing.T, b broker) sample {
-		var sent, written float64
-		r := beside(t, w, b, func() {
-			sent, written = b.mean("net/dev", sentToPeers), b.mean("io", writtenToDisk)
-			time.Sleep(*duration)
-			sent, written = b.mean("net/dev", sentToPeers)-sent, b.mean("io", writtenToDisk)-written
-		})
+		r, used := measureUsage(t, w, b, *warmup, *duration)
 		s := sampleOf(w, r)
 		if messages := float64(r.Delivered); messages > 0 {
-			cpu := r.CPU.Seconds() / float64(len(b.PIDs))
+			nodes := float64(len(b.PIDs))
+			cpu := r.CPU.Seconds() / nodes
 			s.add(cores, cpu/r.Elapsed.Seconds())
 			s.add(cpuPerMessage, cpu/messages)
-			s.add(sentPerMessage, sent/messages)
-			s.add(diskPerMessage, written/messages)
+			s.add(sentPerMessage, used.sent/nodes/messages)
+			s.add(diskPerMessage, used.written/nodes/messages)
 		}
 		return s
 	}
@@ -79,28 +72,60 @@ func steadyTrial(name string, perSecond int) trial {
 	}}
 }
 
-// mean returns the mean, over the broker's processes, of a number in a file of /proc/PID.
-func (b *broker) mean(file string, field *regexp.Regexp) (sum float64) {
+// usage has sums over the processes of a broker on a lan.
+type usage struct {
+	sent, packets float64 // bytes and packets sent to other nodes
+	written       float64 // bytes written to disk
+	resident      float64 // bytes of memory
+}
+
+var (
+	// The ninth and tenth counters of an interface are the bytes and the packets that it has sent.
+	bytesToPeers   = regexp.MustCompile(`peers:(?:\s*\d+\s){8}\s*(\d+)`)
+	packetsToPeers = regexp.MustCompile(`peers:(?:\s*\d+\s){9}\s*(\d+)`)
+	writtenToDisk  = regexp.MustCompile(`\nwrite_bytes: (\d+)`)
+	residentKiB    = regexp.MustCompile(`\nVmRSS:\s*(\d+)`)
+)
+
+func (b *broker) usage() (u usage) {
 	for _, pid := range b.PIDs {
-		sum += sumInFiles(fmt.Sprintf("/proc/%d/%s", pid, file), field)
+		dir := fmt.Sprintf("/proc/%d/", pid)
+		u.sent += sumInFiles(dir+"net/dev", bytesToPeers)
+		u.packets += sumInFiles(dir+"net/dev", packetsToPeers)
+		u.written += sumInFiles(dir+"io", writtenToDisk)
+		u.resident += 1024 * sumInFiles(dir+"status", residentKiB)
 	}
-	return sum / float64(len(b.PIDs))
+	return u
+}
+
+// measureUsage makes one run. It also returns what the broker sent and wrote while it was measured, and its memory at the end.
+func measureUsage(t *testing.T, w bench.Workload, b broker, warmup, duration time.Duration) (bench.Result, usage) {
+	var before, after usage
+	r := measure(t, w, b, bench.Config{Warmup: warmup, During: func() {
+		before = b.usage()
+		time.Sleep(duration)
+		after = b.usage()
+	}})
+	return r, usage{after.sent - before.sent, after.packets - before.packets, after.written - before.written, after.resident}
 }
 
 // lan is two Ethernet bridges in the test's network namespace: 10.1.0.0/16 carries the clients' traffic, and 10.2.0.0/16 the traffic
 // between nodes, so that each can be counted. If that traffic has delay, jitter or loss, a relay replaces the second bridge.
 type lan struct {
-	jitter time.Duration // between the nodes; see link
-	loss   float64       // between the nodes; see link
-	used   int           // number of hosts so far; no address is used twice, because neighbour caches would remember the old host
+	used atomic.Int32 // number of hosts so far; no address is used twice, because neighbour caches would remember the old host
 }
 
 // link says what happens to each packet between two hosts.
 type link struct {
 	Delay  time.Duration // one way
-	Jitter time.Duration // the most that is added to Delay at random; packets keep their order
+	Jitter time.Duration // mean of an exponentially distributed time that is added to Delay; packets keep their order
 	Loss   float64       // share of the packets that are dropped
+	// NoOffload makes the sending kernel split a batch of packets, which the interface would count as one. That costs processor
+	// time under full load. A relay's devices never have segmentation offload.
+	NoOffload bool
 }
+
+func (l link) needsRelay() bool { return l.Delay > 0 || l.Jitter > 0 || l.Loss > 0 }
 
 // relayVariable is the environment variable that makes the test program run as a relay, and holds the relay's settings.
 const relayVariable = "SPEED_RELAY"
@@ -144,7 +169,7 @@ adopt() {
 }
 ip link set lo up
 connect clients 1 %s
-%s %s
+%s
 exec "$@"' host %q "$@"
 `
 
@@ -154,20 +179,22 @@ type host struct {
 	program              string // script that starts the process there
 }
 
-// hosts makes the hosts of one cluster, with a one-way delay between them. Clients reach them without delay.
-func (l *lan) hosts(t *testing.T, program string, size int, delay time.Duration) (hosts []host) {
-	between := link{delay, l.jitter, l.loss}
+// hosts makes the hosts of one cluster, with a link between them. Clients reach them without delay.
+func (l *lan) hosts(t *testing.T, program string, size int, between link) (hosts []host) {
 	devices := map[string]string{} // the relay's devices, by the address of their host
 	for range size {
-		l.used++
-		suffix := fmt.Sprintf("%d.%d", l.used/250, 1+l.used%250)
+		n := l.used.Add(1)
+		suffix := fmt.Sprintf("%d.%d", n/250, 1+n%250)
 		h := host{"10.1." + suffix, "10.2." + suffix, filepath.Join(t.TempDir(), "host.sh")}
-		attach := "connect peers 2"
-		if between != (link{}) {
-			devices[h.forPeers] = fmt.Sprint("relay", l.used)
-			attach = "adopt peers " + devices[h.forPeers]
+		attach := "connect peers 2 " + h.forPeers
+		switch {
+		case between.needsRelay():
+			devices[h.forPeers] = fmt.Sprint("relay", n)
+			attach = "adopt peers " + devices[h.forPeers] + " " + h.forPeers
+		case between.NoOffload:
+			attach += "\nip link set peers gso_max_segs 1"
 		}
-		check(t, os.WriteFile(h.program, fmt.Appendf(nil, hostScript, h.forClients, attach, h.forPeers, program), 0o700))
+		check(t, os.WriteFile(h.program, fmt.Appendf(nil, hostScript, h.forClients, attach, program), 0o700))
 		hosts = append(hosts, h)
 	}
 	if len(devices) > 0 {
@@ -179,14 +206,14 @@ func (l *lan) hosts(t *testing.T, program string, size int, delay time.Duration)
 // foxmq is a cluster whose nodes each have a host. Its settings are the defaults, except for the flags.
 func (l *lan) foxmq(name, title string, size int, flags ...string) target {
 	const token = "the-token-of-a-benchmark"
-	return target{name, title, "log on disk, `flush`", func(t *testing.T, delay time.Duration) (b broker) {
+	return target{name, title, "log on disk, `flush`", func(t *testing.T, between link) (b broker) {
 		dir, path := t.TempDir(), *program
 		if path == "" {
 			path = cluster.Binary(t)
 		}
 		var c cluster.Cluster
 		book := []string{"address-book", "from-list", "--output-dir", dir}
-		for i, h := range l.hosts(t, path, size, delay) {
+		for i, h := range l.hosts(t, path, size, between) {
 			mqtt, admin := h.forClients+":1883", h.forClients+":9883"
 			key := filepath.Join(dir, fmt.Sprintf("key_%d.pem", i))
 			args := []string{"--mqtt-addr", mqtt, "--admin-addr", admin, "--admin-token", token, "--secret-key-file", key}
@@ -211,9 +238,19 @@ func (l *lan) foxmq(name, title string, size int, flags ...string) target {
 	}}
 }
 
+func (l *lan) nats() target {
+	return target{nats.name, nats.title, nats.storage, func(t *testing.T, between link) broker {
+		var servers []natsServer
+		for _, h := range l.hosts(t, natsPath(), 3, between) {
+			servers = append(servers, natsServer{h.program, h.forClients + ":1883", h.forClients + ":8222", h.forPeers + ":6222"})
+		}
+		return startNATS(t, servers)
+	}}
+}
+
 func (l *lan) mosquitto() target {
-	return target{mosquitto.name, mosquitto.title, mosquitto.storage, func(t *testing.T, _ time.Duration) (b broker) {
-		h := l.hosts(t, mosquittoPath(), 1, 0)[0]
+	return target{mosquitto.name, mosquitto.title, mosquitto.storage, func(t *testing.T, _ link) (b broker) {
+		h := l.hosts(t, mosquittoPath(), 1, link{})[0]
 		// The namespace has no user but root, so Mosquitto must not change to its own.
 		config := strings.Replace(mosquittoConfig, "127.0.0.1", h.forClients, 1) + "user root\n"
 		b.spawn(t, h.forClients+":1883", h.program, "-c", configFile(t, config, 1883))

@@ -32,7 +32,7 @@ func TestPeers(t *testing.T) {
 func version(t *testing.T, name string) string {
 	info, err := buildinfo.ReadFile(filepath.Join(*binDir, name))
 	if err != nil {
-		t.Fatalf("%v; make bench OF=peers builds it", err)
+		t.Fatalf("%v; make bench builds it for OF=peers and OF=networks", err)
 	}
 	for _, module := range info.Deps {
 		if strings.Contains(module.Path, name) {
@@ -78,12 +78,17 @@ var peerTrials = []trial{
 		{"a million at once, QoS 0, 64 B", elapsed, []goal{{"four", atMost, 1, "mochi"}, {"one", atMost, 1, "mochi"}}},
 		{"… lost", lost, []goal{{"four", atMost, 0, ""}, {"one", atMost, 0, ""}}},
 	}},
-	{name: "idle", run: idle, once: true, together: true, rows: []row{
-		{"idle, CPU in 20 s", idleCost, []goal{{"four", atMost, 0.1, ""}}},
-	}},
+	idleTrial(0.1),
 }
 
 var idleCost = figure{"CPU in 20 s", scaled(1, "%.3f s")}
+
+// idleTrial has the goal that four nodes together use at most so many seconds of processor time in 20 s.
+func idleTrial(limit float64, without ...string) trial {
+	return trial{name: "idle", run: idle, without: without, once: true, together: true, rows: []row{
+		{"idle, CPU in 20 s", idleCost, []goal{{"four", atMost, limit, ""}}},
+	}}
+}
 
 // idle watches a broker without clients for ten times the duration of other runs.
 func idle(_ *testing.T, b broker) (s sample) {

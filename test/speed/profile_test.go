@@ -36,7 +36,7 @@ func TestProfile(t *testing.T) {
 	cpu, waiting, work := table{{"CPU per message"}}, table{{"elapsed time"}}, table{{"counts"}}
 	for _, s := range choose(t, *onlyRows, scenes, func(s scene) string { return s.name }) {
 		t.Run(s.name, func(t *testing.T) {
-			b := foxmq("", "", *program, s.nodes).start(t, 0)
+			b := foxmq("", "", *program, s.nodes).start(t, link{})
 			var before, after counters
 			var profiles []string
 			r := beside(t, s.load, b, func() {

@@ -128,16 +128,21 @@ func (r *relay) accept(from int, data []byte, now time.Duration) {
 	if to < 0 {
 		return
 	}
-	pair := [2]int{from, to}
-	due := max(now+r.Link.Delay+rand.N(r.Link.Jitter+1), r.lastDue[pair]) // TCP and QUIC would take reordering for loss
+	pair, extra := [2]int{from, to}, time.Duration(rand.ExpFloat64()*float64(r.Link.Jitter))
+	due := max(now+r.Link.Delay+extra, r.lastDue[pair]) // TCP and QUIC would take reordering for loss
 	r.lastDue[pair] = due
 	place := sort.Search(len(r.queue), func(i int) bool { return r.queue[i].due > due })
 	r.queue = slices.Insert(r.queue, place, packet{due, to, bytes.Clone(data)})
 }
 
+// relayWith has two hosts, of which the second is 10.2.0.2.
+func relayWith(between link) relay {
+	return relay{Link: between, Hosts: []netip.Addr{{}, netip.MustParseAddr("10.2.0.2")}, lastDue: map[[2]int]time.Duration{}}
+}
+
 func TestRelayDelaysAndDrops(t *testing.T) {
-	const sent, delay, jitter = 4000, 5 * time.Millisecond, 2 * time.Millisecond
-	r := relay{Link: link{delay, jitter, 0.25}, Hosts: []netip.Addr{{}, netip.MustParseAddr("10.2.0.2")}, lastDue: map[[2]int]time.Duration{}}
+	const sent, delay = 4000, 5 * time.Millisecond
+	r := relayWith(link{Delay: delay, Jitter: 2 * time.Millisecond, Loss: 0.25})
 	for i := range sent {
 		r.accept(0, []byte{0: 0x45, 16: 10, 2, 0, 2, byte(i >> 8), byte(i)}, time.Duration(i)*time.Millisecond)
 	}
@@ -147,9 +152,30 @@ func TestRelayDelaysAndDrops(t *testing.T) {
 	previous := -1
 	for _, p := range r.queue {
 		i := int(p.data[20])<<8 | int(p.data[21])
-		if took := p.due - time.Duration(i)*time.Millisecond; i <= previous || p.to != 1 || took < delay || took > delay+jitter {
+		if took := p.due - time.Duration(i)*time.Millisecond; i <= previous || p.to != 1 || took < delay {
 			t.Fatalf("packet %d follows packet %d, goes to host %d and takes %v", i, previous, p.to, took)
 		}
 		previous = i
+	}
+}
+
+func TestRelayJitterIsExponential(t *testing.T) {
+	const sent, delay, jitter = 10_000, 5 * time.Millisecond, 2 * time.Millisecond
+	r := relayWith(link{Delay: delay, Jitter: jitter})
+	var sum time.Duration
+	long := 0
+	for i := range sent {
+		now := time.Duration(i) * time.Second // so far apart that no packet waits for the one before it
+		r.accept(0, []byte{0: 0x45, 16: 10, 2, 0, 2}, now)
+		extra := r.queue[i].due - now - delay
+		if sum += extra; extra > 3*jitter {
+			long++
+		}
+	}
+	if mean := sum / sent; (mean - jitter).Abs() > jitter/10 {
+		t.Errorf("the mean extra delay is %v, want about %v", mean, jitter)
+	}
+	if long < 350 || long > 650 {
+		t.Errorf("%d of %d extra delays exceed three times the mean, want about 5 %%", long, sent)
 	}
 }

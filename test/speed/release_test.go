@@ -46,13 +46,13 @@ var (
 )
 
 var releaseTrials = []trial{
-	{name: "far-10", delay: far, run: farLoad(trickle), together: true, rows: []row{
+	{name: "far-10", link: link{Delay: far}, run: farLoad(trickle), together: true, rows: []row{
 		{"40 ms delay, 10 msg/s: p50", p50, noMore}, {"… p99", p99, noMore},
 	}},
-	{name: "far-1000", delay: far, run: farLoad(light), rows: []row{
+	{name: "far-1000", link: link{Delay: far}, run: farLoad(light), rows: []row{
 		{"40 ms delay, 1,000 msg/s: p50", p50, noMore}, {"… p99", p99, noMore},
 	}},
-	{name: "far-full", delay: far, run: farFlood, rows: []row{
+	{name: "far-full", link: link{Delay: far}, run: farFlood, rows: []row{
 		{"40 ms delay, full load", rate, noLess}, {"… p50", p50, noMore},
 	}},
 	quietRaces("first", "loopback", 0),
@@ -64,7 +64,7 @@ var releaseTrials = []trial{
 		{"… until its client's will arrives", willSent, noMore},
 	}},
 	{name: "pause", run: afterPauses, once: true, together: true, rows: []row{{"first message after a pause, loopback", p50, noMore}}},
-	{name: "far-pause", delay: far, run: afterPauses, once: true, together: true, rows: []row{{"… 40 ms delay", p50, noMore}}},
+	{name: "far-pause", link: link{Delay: far}, run: afterPauses, once: true, together: true, rows: []row{{"… 40 ms delay", p50, noMore}}},
 }
 
 // farLoad is load with more time for QUIC's windows to open.

@@ -24,8 +24,8 @@ type target struct {
 	name    string
 	title   string
 	storage string // what it persists, and when it syncs
-	// start runs it until the test ends. Only FoxMQ and etcd can have a delay between their nodes.
-	start func(t *testing.T, delay time.Duration) broker
+	// start runs it until the test ends. The link applies to clusters on a lan. On loopback only FoxMQ uses it, and only its delay.
+	start func(t *testing.T, between link) broker
 }
 
 // broker is a running target.
@@ -37,14 +37,14 @@ type broker struct {
 
 // foxmq is a cluster of a program with its default settings.
 func foxmq(name, title, path string, nodes int) target {
-	return target{name, title, "log on disk, `flush`", func(t *testing.T, delay time.Duration) broker {
-		config := cluster.Config{Nodes: nodes, Behind: delay > 0}
+	return target{name, title, "log on disk, `flush`", func(t *testing.T, between link) broker {
+		config := cluster.Config{Nodes: nodes, Behind: between.Delay > 0}
 		for i := range nodes { // they start when the delay is set, so that they never measure a shorter one
 			config.Programs, config.Away = append(config.Programs, cluster.Program{Path: path}), append(config.Away, i)
 		}
 		b := broker{cluster: cluster.New(t, config)}
-		if delay > 0 {
-			b.cluster.Network.SetAll(cluster.Link{Delay: delay})
+		if between.Delay > 0 {
+			b.cluster.Network.SetAll(cluster.Link{Delay: between.Delay})
 		}
 		for i, node := range b.cluster.Nodes {
 			node.Start()
@@ -61,7 +61,7 @@ func foxmq(name, title, path string, nodes int) target {
 	}}
 }
 
-var mochi = target{"mochi", "Mochi", "none", func(t *testing.T, _ time.Duration) (b broker) {
+var mochi = target{"mochi", "Mochi", "none", func(t *testing.T, _ link) (b broker) {
 	addr := kit.FreeAddr(t, "tcp")
 	b.spawn(t, addr, filepath.Join(*binDir, "mochi"), "-addr", addr)
 	b.awaitService(t)
@@ -78,7 +78,7 @@ set_tcp_nodelay true
 log_type error
 `
 
-var mosquitto = target{"mosquitto", "Mosquitto", "none", func(t *testing.T, _ time.Duration) (b broker) {
+var mosquitto = target{"mosquitto", "Mosquitto", "none", func(t *testing.T, _ link) (b broker) {
 	port := kit.FreePorts(t, 1, "tcp")[0]
 	b.spawn(t, kit.Loopback(port), mosquittoPath(), "-c", configFile(t, mosquittoConfig, port))
 	b.awaitService(t)
@@ -109,27 +109,38 @@ cluster { name: bench, listen: %q, routes: [%s] }
 mqtt { listen: %q, stream_replicas: 3, max_ack_pending: 1024 }
 `
 
-var nats = target{"nats", "NATS, three nodes", "JetStream files, R3, sync every 2 min", func(t *testing.T, _ time.Duration) (b broker) {
-	ports := kit.FreePorts(t, 3, "tcp")
+var nats = target{"nats", "NATS, three nodes", "JetStream files, R3, sync every 2 min", func(t *testing.T, _ link) broker {
+	var servers []natsServer
+	for _, port := range kit.FreePorts(t, 3, "tcp") {
+		servers = append(servers, natsServer{natsPath(), kit.FreeAddr(t, "tcp"), kit.FreeAddr(t, "tcp"), kit.Loopback(port)})
+	}
+	return startNATS(t, servers)
+}}
+
+func natsPath() string { return filepath.Join(*binDir, "nats-server") }
+
+// natsServer is the program of one server, and the addresses at which it listens.
+type natsServer struct{ program, mqtt, admin, route string }
+
+func startNATS(t *testing.T, servers []natsServer) (b broker) {
 	var routes []string
-	for _, port := range ports {
-		routes = append(routes, `"nats://`+kit.Loopback(port)+`"`)
+	for _, s := range servers {
+		routes = append(routes, `"nats://`+s.route+`"`)
 	}
-	for i, port := range ports {
-		addr, admin := kit.FreeAddr(t, "tcp"), kit.FreeAddr(t, "tcp")
-		file := configFile(t, natsConfig, i, admin, t.TempDir(), kit.Loopback(port), strings.Join(routes, ", "), addr)
-		b.spawn(t, addr, filepath.Join(*binDir, "nats-server"), "-c", file)
-		b.Admins = append(b.Admins, admin)
+	for i, s := range servers {
+		b.spawn(t, s.mqtt, s.program, "-c", configFile(t, natsConfig, i, s.admin, t.TempDir(), s.route, strings.Join(routes, ", "), s.mqtt))
+		b.Admins = append(b.Admins, s.admin)
 	}
+	direct := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // HTTP_PROXY would apply to the addresses of a lan
 	for _, admin := range b.Admins {
 		kit.Await(t, "JetStream to elect a leader", func() bool {
-			answer, err := http.Get("http://" + admin + "/healthz")
+			answer, err := direct.Get("http://" + admin + "/healthz")
 			return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
 		})
 	}
 	b.awaitService(t)
 	return b
-}}
+}
 
 func configFile(t *testing.T, format string, args ...any) string {
 	file := filepath.Join(t.TempDir(), "broker.conf")
