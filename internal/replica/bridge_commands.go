@@ -7,7 +7,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// The outcome of a command is Unknown if it names a bridge that does not exist.
+// The outcome of each command in this file is Unknown if it names a bridge that does not exist.
 
 // SetBridges replaces all bridges. It is an operator's command. A bridge whose name is still listed keeps its owner, position and offsets.
 // A new bridge starts to send at the next index of the stream.

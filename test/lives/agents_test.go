@@ -85,13 +85,3 @@ func (c *clients) judgeAgents() {
 		l.fatalf("%s, agents:\n%s", c.name, strings.Join(faults, "\n"))
 	}
 }
-
-// clockSkew returns how far the machines' clocks differ, but at most a second: a larger jump of consensus time counts as a stall, and
-// does not shorten a delay.
-func (l *life) clockSkew() time.Duration {
-	var skews []int64
-	for _, h := range l.hosts {
-		skews = append(skews, h.skew.Load())
-	}
-	return min(time.Duration(slices.Max(skews)-slices.Min(skews)), time.Second)
-}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -76,7 +77,7 @@ func (l *life) newHost(supports uint64) *host {
 	}
 	h.dir = filepath.Join(l.dir, h.name)
 	h.level.Store(supports)
-	h.skew.Store(int64(between(l.rng, -usualSkew, usualSkew)))
+	l.setSkew(h, between(l.rng, -usualSkew, usualSkew))
 	l.hosts = append(l.hosts, h)
 	return h
 }
@@ -226,4 +227,20 @@ func (h *host) takeCopy() {
 func (h *host) rollBack() {
 	h.wipe()
 	h.life.check(cloneTree(h.copy, h.dataDir(), copyFile))
+}
+
+// setSkew sets how far a machine's clock is ahead.
+func (l *life) setSkew(h *host, skew time.Duration) {
+	h.skew.Store(int64(skew))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.skews = append(l.skews, skew)
+}
+
+// clockSkew returns how far the machines' clocks have differed, but at most a second: a larger jump of consensus time counts as a stall,
+// and does not shorten a delay.
+func (l *life) clockSkew() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return min(slices.Max(l.skews)-slices.Min(l.skews), time.Second)
 }

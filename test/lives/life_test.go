@@ -64,6 +64,7 @@ type life struct {
 	mu      sync.Mutex
 	log     *os.File                 // guarded by mu
 	awaited map[string]chan struct{} // see logged; guarded by mu
+	skews   []time.Duration          // all that any clock has had; guarded by mu
 	hook    *webhook
 }
 

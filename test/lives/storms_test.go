@@ -244,7 +244,7 @@ func (f *fault) rollBack() {
 // setClock sets a machine's clock, and leaves it wrong. A node reads it at its next start.
 func (f *fault) setClock() {
 	most := pick(f.rng, time.Second, 50*time.Second, time.Hour, 72*time.Hour)
-	f.hosts[0].skew.Store(int64(between(f.rng, -most, most)))
+	f.setSkew(f.hosts[0], between(f.rng, -most, most))
 	f.logf("the clock of %s is ahead by %v", f.hosts[0], time.Duration(f.hosts[0].skew.Load()))
 	if f.rng.IntN(3) > 0 {
 		f.takeDown(f.hosts[:1], func(hosts ...*host) {
