@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -175,15 +176,18 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(s.listener) }()
+	var err error
 	select {
-	case err := <-served:
+	case err = <-served:
 		_ = server.Close()
-		return fmt.Errorf("serve admin requests: %w", err)
 	case <-ctx.Done():
 		shutdown(server)
-		<-served
+		err = <-served
+	}
+	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
+	return fmt.Errorf("serve admin requests: %w", err)
 }
 
 // shutdown waits for running requests, up to stopTimeout.
