@@ -18,6 +18,7 @@ var notRun = map[string]string{
 	"go install github.com/foxmq/foxmq/cmd/foxmq@COMMIT": noNetwork,
 
 	"make bench OF=hosts ARGS='-warmup 1500ms'": measurement,
+	"make bench OF=agreement":                   measurement,
 	"make bench OF=memory":                      measurement,
 	"make bench OF=fleet ARGS='-rows secrets'":  measurement,
 
