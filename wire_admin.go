@@ -135,7 +135,7 @@ func (i *instance) createAdminParts() {
 		Users: i.users, ClusterUsers: i.clusterUsers, Sources: i.sources,
 		AllowAnonymous: i.allowAnonymous, IgnoresNames: i.ignoresNames, CertifiesUsers: i.certifiesUsers(),
 	}
-	i.monitor = status.NewMonitor(i.readStatus, i.backend.Queues, i.log.Named("problems"))
+	i.monitor = status.NewMonitor(i.readStatus, i.node.Queues, i.log.Named("problems"))
 	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading, Problems: i.problems})
 	i.offload = drain.Node{
 		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: drain.ShareLoad(i.members, i.load), Log: i.log.Named("offload"),

@@ -63,8 +63,7 @@ func (s *Server) queueRoutes() []route {
 }
 
 func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
-	var views []replica.QueueView
-	err := s.cfg.Host.Do(func(m *replica.Machine) { views = m.ViewWorkQueues() })
+	views, err := s.cfg.Host.Queues()
 	list := make([]Queue, len(views))
 	for i, v := range views {
 		list[i] = Queue{

@@ -18,6 +18,12 @@ func (b *shared) Do(f func(*replica.Machine)) error {
 	return nil
 }
 
+// Queues returns the work queues, sorted by name.
+func (b *shared) Queues() (list []replica.QueueView, err error) {
+	err = b.Do(func(m *replica.Machine) { list = m.ViewWorkQueues() })
+	return list, err
+}
+
 // applierNode adapts a Node to the interface applier.Node. Its methods run on the applier's goroutine.
 type applierNode struct{ *Node }
 

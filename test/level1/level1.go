@@ -62,10 +62,8 @@ func write(t *testing.T, file string, v any) {
 	t.Helper()
 	var b bytes.Buffer
 	packed, _ := gzip.NewWriterLevel(&b, gzip.BestCompression)
-	if err := errors.Join(json.NewEncoder(packed).Encode(v), packed.Close(), os.MkdirAll(filepath.Dir(file), 0o755)); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, b.Bytes(), 0o644); err != nil {
+	err := errors.Join(json.NewEncoder(packed).Encode(v), packed.Close(), os.MkdirAll(filepath.Dir(file), 0o755))
+	if err := errors.Join(err, os.WriteFile(file, b.Bytes(), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node"
-	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/users/sources"
@@ -37,10 +36,4 @@ type Parts struct {
 func (p *Parts) Configure(cfg *admin.Config) {
 	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers}, p.Users.Files, p.may
 	cfg.Bans, cfg.Found, cfg.Changes, cfg.Backup = bans{p}, p.Node.Found, changes{p}, p.backup
-}
-
-// Queues returns the work queues, sorted by name.
-func (p *Parts) Queues() (list []replica.QueueView, err error) {
-	err = p.Node.Do(func(m *replica.Machine) { list = m.ViewWorkQueues() })
-	return list, err
 }
