@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"time"
@@ -134,6 +135,15 @@ func (s *switcher) admitLearners() {
 	lists := s.currentPoll().Admitted(n.list, n.number())
 	if !slices.EqualFunc(lists, n.peerSet.Load().admitted, func(a, b *membership.List) bool { return a.Digest() == b.Digest() }) {
 		n.peerSet.Store(n.newPeerSet(lists))
-		n.network.SetPeers(n.peerSet.Load())
+		s.learners = n.network.SetPeers(n.peerSet.Load())
+	}
+}
+
+// askLearner asks one of the learners for links while this node has no quorum. If it has missed the switch to their list, and the other
+// members have left, nobody else can tell it.
+func (s *switcher) askLearner(ctx context.Context) {
+	n, r := s.node, s.node.peerSet.Load()
+	if first := r.Members + r.Former; len(r.admitted) > 0 && len(r.Peers) > first && int(n.connected.Load())+1 < n.quorum {
+		n.links.ask(ctx, s.learners, first+rand.IntN(len(r.Peers)-first))
 	}
 }

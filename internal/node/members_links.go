@@ -109,7 +109,7 @@ func (l *links) watchPeer(ctx context.Context, peer int) {
 	for pause := time.Duration(0); l.asks[peer].Wait(ctx, pause); {
 		later := n.list.Number > 1
 		if later || !n.member() || n.listIsOld() || n.Level() >= level.Queues {
-			l.ask(ctx, peer)
+			l.ask(ctx, n.transport, peer)
 		}
 		pause = askEvery
 		if _, holds := l.of(peer); later && !holds || n.learner() && n.lacksState() || n.listIsOld() || n.ended() {
@@ -118,10 +118,10 @@ func (l *links) watchPeer(ctx context.Context, peer int) {
 	}
 }
 
-func (l *links) ask(ctx context.Context, peer int) {
+func (l *links) ask(ctx context.Context, via Transport, peer int) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	b, err := transfer.Short(ctx, l.node.transport, peer, binary.AppendUvarint([]byte{transfer.AskLinks}, l.node.epoch), maxLinks)
+	b, err := transfer.Short(ctx, via, peer, binary.AppendUvarint([]byte{transfer.AskLinks}, l.node.epoch), maxLinks)
 	if err != nil || len(b) == 0 {
 		return
 	}

@@ -36,6 +36,7 @@ type switcher struct {
 	graphEnd   atomic.Pointer[graphEnd] // nil: the last round has not been applied
 	synced     atomic.Bool              // the log up to the last round is synced
 	lastLogged []membership.Proposal    // the proposals that were last logged; only run uses it
+	learners   Transport                // reaches the learners that were last admitted; only run uses it
 	since      time.Time                // when the wait for votes on the end of the graph began; only run uses it
 }
 
@@ -88,6 +89,7 @@ func (s *switcher) run(ctx context.Context) error {
 			return err
 		}
 		s.admitLearners()
+		s.askLearner(ctx)
 		if s.node.cfg.Now() > s.node.switchedAt+previousFeedKept {
 			s.node.previousFeed.Store(nil)
 		}

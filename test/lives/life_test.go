@@ -34,6 +34,7 @@ const readyWithin = time.Minute
 type life struct {
 	t      *testing.T
 	seed   uint64
+	only   string // the only kind of storm to draw; "": any
 	dir    string
 	began  time.Time
 	ctx    context.Context // ends at the first failure
@@ -68,9 +69,9 @@ type life struct {
 	hook    *webhook
 }
 
-func newLife(t *testing.T, dir string, seed uint64) *life {
+func newLife(t *testing.T, dir string, seed uint64, only string) *life {
 	l := &life{
-		t: t, seed: seed, dir: dir, began: time.Now(), rng: rand.New(rand.NewPCG(seed, 0)),
+		t: t, seed: seed, only: only, dir: dir, began: time.Now(), rng: rand.New(rand.NewPCG(seed, 0)),
 		resting: make(chan struct{}, 1), awaited: map[string]chan struct{}{},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())

@@ -58,7 +58,7 @@ func TestLives(t *testing.T) {
 				if !*sameSeed {
 					seed += uint64(number)
 				}
-				if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runLife(t, seed) }) {
+				if !t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runLife(t, seed, *onlyStorm) }) {
 					failed.Add(1)
 				}
 			}
@@ -71,7 +71,7 @@ func TestLives(t *testing.T) {
 }
 
 // runLife runs one life in a bubble of virtual time. If it fails, its directory is kept: runs do not repeat exactly.
-func runLife(t *testing.T, seed uint64) {
+func runLife(t *testing.T, seed uint64, only string) {
 	dir, err := os.MkdirTemp(scratchDir(), fmt.Sprintf("foxmq-life-%d-", seed))
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func runLife(t *testing.T, seed uint64) {
 	var beats atomic.Int64
 	defer watch(dir, &beats)()
 	synctest.Test(t, func(t *testing.T) {
-		l := newLife(t, dir, seed)
+		l := newLife(t, dir, seed, only)
 		defer l.end()
 		done := make(chan struct{})
 		go func() {

@@ -3,13 +3,17 @@ package lives
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // changeMembers adds, removes and replaces members, usually in one change.
@@ -39,6 +43,60 @@ func (s *storm) returnToEarlierList() {
 	}
 	add()
 	remove(s.hosts[len(s.hosts)-1])
+}
+
+// A member that has approved a list learns from its newcomers that the list is in force. One that knows nothing needs the address book.
+func TestTheOnlyMemberThatStaysMissesTheChange(t *testing.T) {
+	for _, seed := range []uint64{0, 2, 6, 7} { // in the first two it approves
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runLife(t, seed, "missed") })
+	}
+}
+
+// missChange replaces all members but one. That one is down from before or after its approval, until the others have left.
+func (s *storm) missChange() {
+	old := s.present()
+	stays, join := old[0], []membership.Member{s.newMember(), s.newMember(), s.newMember()}
+	approves := s.rng.IntN(3) > 0
+	s.change(s.nextList(membership.Numbers(s.list.Members[1:]), join), trouble{latest: 3 * time.Second, disturb: func(*storm, []*host) {
+		s.running.Go(func() {
+			defer stays.lock()()
+			if approves {
+				kit.Comes(readyWithin, func() bool { return knowsNewcomers(stays) })
+			}
+			s.logf("%s misses the change", stays)
+			stays.terminate()
+			// After an earlier change the newcomers cannot begin without this member, so the others may not leave.
+			kit.Comes(readyWithin/2, func() bool { return !slices.ContainsFunc(old[1:], func(h *host) bool { return !h.removed.Load() }) })
+			stays.start()
+		})
+	}})
+	s.checkDomains()
+}
+
+// knowsNewcomers reports whether a member lets in the newcomers of the next list.
+func knowsNewcomers(h *host) bool {
+	st, err := h.status()
+	return err == nil && slices.ContainsFunc(st.Node.List.Proposals, func(p membership.Proposal) bool {
+		return p.Decided || slices.Contains(p.Approved, h.number) || len(p.Approved) > tolerated(len(st.Node.List.Members))
+	})
+}
+
+// rescue gives the new address book to a member that knows no node which still runs, as docs/reference/members.md asks of operators. The
+// members that leave must have stopped.
+func (s *storm) rescue(staying []*host, next *membership.List) {
+	for _, h := range staying {
+		var st cluster.Status
+		s.await("a member tells its list", readyWithin, func() (err error) { st, err = h.status(); return err })
+		if st.Node.List.Number == next.Number || knowsNewcomers(h) {
+			return
+		}
+	}
+	h := staying[0]
+	defer h.lock()()
+	s.logf("%s gets the address book", h)
+	h.terminate()
+	s.check(addressbook.Write(h.dir, identity.BookOf(s.founding, next), nil, true))
+	h.start()
 }
 
 // faultsAtSwitch lets random faults strike old members and newcomers.
@@ -120,7 +178,6 @@ func (s *storm) change(next *membership.List, w trouble) {
 	s.list = next
 	s.members.Store(&hosts)
 	<-over
-	s.awaitStatus("all members have the list", func(st cluster.Status) bool { return st.Node.List.Number == next.Number })
 	for _, h := range old {
 		s.await("removed members have stopped", readyWithin, func() error {
 			if h.leaving.Load() && !h.removed.Load() {
@@ -129,6 +186,8 @@ func (s *storm) change(next *membership.List, w trouble) {
 			return nil
 		})
 	}
+	s.rescue(slices.DeleteFunc(slices.Clone(old), func(h *host) bool { return h.leaving.Load() }), next)
+	s.awaitStatus("all members have the list", func(st cluster.Status) bool { return st.Node.List.Number == next.Number })
 }
 
 // drawList returns a random next list of members.

@@ -23,6 +23,7 @@ type stormKind struct {
 var stormKinds = []*stormKind{
 	{"faults", 36, 1, func(s *storm) { s.addFaults(1+s.rng.IntN(4), s.present()) }},
 	{"members", 18, 1, (*storm).changeMembers},
+	{"missed", 1, 4, (*storm).missChange},
 	{"upgrade", 10, 1, (*storm).upgrade},
 	{"outage", 8, 4, (*storm).outage},
 	{"copies", 10, 1, (*storm).restoreCopies},
@@ -35,12 +36,12 @@ var stormKinds = []*stormKind{
 func (l *life) drawStorms() (storms []*stormKind) {
 	var lots []*stormKind
 	for _, k := range stormKinds {
-		if *onlyStorm == "" || *onlyStorm == k.name {
+		if l.only == "" || l.only == k.name {
 			lots = append(lots, slices.Repeat([]*stormKind{k}, k.weight)...)
 		}
 	}
 	if len(lots) == 0 {
-		l.fatalf("there is no storm %q", *onlyStorm)
+		l.fatalf("there is no storm %q", l.only)
 	}
 	for i := range pick(l.rng, 1, 1, 1, 1, 2, 2, 3) {
 		if k := pick(l.rng, lots...); i == 0 || k.name != "upgrade" {
