@@ -143,7 +143,8 @@ func (s *switcher) admitLearners() {
 // members have left, nobody else can tell it.
 func (s *switcher) askLearner(ctx context.Context) {
 	n, r := s.node, s.node.peerSet.Load()
-	if first := r.Members + r.Former; len(r.admitted) > 0 && len(r.Peers) > first && int(n.connected.Load())+1 < n.quorum {
+	stuck := int(n.connected.Load())+1 < n.quorum && len(n.links.known()) == 0
+	if first := r.Members + r.Former; stuck && len(r.admitted) > 0 && len(r.Peers) > first {
 		n.links.ask(ctx, s.learners, first+rand.IntN(len(r.Peers)-first))
 	}
 }

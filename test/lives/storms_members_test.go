@@ -56,20 +56,26 @@ func TestTheOnlyMemberThatStaysMissesTheChange(t *testing.T) {
 func (s *storm) missChange() {
 	old := s.present()
 	stays, join := old[0], []membership.Member{s.newMember(), s.newMember(), s.newMember()}
-	approves := s.rng.IntN(3) > 0
+	approves, first := s.rng.IntN(3) > 0, s.list.Number == 1
 	s.change(s.nextList(membership.Numbers(s.list.Members[1:]), join), trouble{latest: 3 * time.Second, disturb: func(*storm, []*host) {
 		s.running.Go(func() {
 			defer stays.lock()()
-			if approves {
-				kit.Comes(readyWithin, func() bool { return knowsNewcomers(stays) })
+			if approves && !kit.Comes(readyWithin, func() bool { return knowsNewcomers(stays) }) {
+				s.fatalf("%s does not approve", stays)
 			}
 			s.logf("%s misses the change", stays)
 			stays.terminate()
 			// After an earlier change the newcomers cannot begin without this member, so the others may not leave.
-			kit.Comes(readyWithin/2, func() bool { return !slices.ContainsFunc(old[1:], func(h *host) bool { return !h.removed.Load() }) })
+			left := func() bool { return !slices.ContainsFunc(old[1:], func(h *host) bool { return !h.removed.Load() }) }
+			if !kit.Comes(readyWithin, left) && first {
+				s.fatalf("the members do not change without %s", stays)
+			}
 			stays.start()
 		})
 	}})
+	if approves && s.rescued {
+		s.fatalf("%s needed the address book, although it had approved the list", stays)
+	}
 	s.checkDomains()
 }
 
@@ -84,13 +90,14 @@ func knowsNewcomers(h *host) bool {
 // rescue gives the new address book to a member that knows no node which still runs, as docs/reference/members.md asks of operators. The
 // members that leave must have stopped.
 func (s *storm) rescue(staying []*host, next *membership.List) {
-	for _, h := range staying {
-		var st cluster.Status
-		s.await("a member tells its list", readyWithin, func() (err error) { st, err = h.status(); return err })
-		if st.Node.List.Number == next.Number || knowsNewcomers(h) {
-			return
-		}
+	follows := func(h *host) bool {
+		st, err := h.status()
+		return err == nil && st.Node.List.Number == next.Number || knowsNewcomers(h)
 	}
+	if kit.Comes(readyWithin/2, func() bool { return slices.ContainsFunc(staying, follows) }) { // one that has just started knows nothing yet
+		return
+	}
+	s.rescued = true
 	h := staying[0]
 	defer h.lock()()
 	s.logf("%s gets the address book", h)

@@ -57,6 +57,7 @@ type storm struct {
 	running   sync.WaitGroup
 	forgetful []*host  // members that lose events which they have signed; they count as faulty until those are ancient
 	mayForget int      // how many of those the cluster tolerates
+	rescued   bool     // the operator has given a member the address book
 	moments   []string // log lines that faults may wait for, to strike while something is half done
 }
 
