@@ -75,20 +75,13 @@ then close those connections at once.`,
 			if err := secrets.check(cmd, args); err != nil {
 				return err
 			}
-			console := newConsole(cmd)
-			name, err := console.name(args, users.CheckName)
-			if err != nil {
-				return err
-			}
-			secret, made, err := secrets.hashFor(console, args)
-			if err != nil {
-				return err
-			}
-			if err := users.SetHash(path, name, made); err != nil {
-				return hintOnSpelling(err, path)
-			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
-			return printSecret(cmd, secret)
+			return secrets.setPassword(cmd, args, users.CheckName, func(name, hash string) error {
+				if err := users.SetHash(path, name, hash); err != nil {
+					return hintOnSpelling(err, path)
+				}
+				fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
+				return nil
+			})
 		},
 	}, &path)
 	secrets.bind(cmd)

@@ -51,7 +51,7 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 }
 
 // onCluster returns the function that a command runs with --cluster. With --names-file, that function adds many users. Otherwise it calls
-// send with the user's name and hash, and then prints the secret if it has generated one.
+// send with the user's name and hash.
 func (f *secretFlags) onCluster(checkName func(string) error, send func(cmd *cobra.Command, node *adminClient, name, hash string) error) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if err := f.check(cmd, args); err != nil {
@@ -60,20 +60,25 @@ func (f *secretFlags) onCluster(checkName func(string) error, send func(cmd *cob
 		if f.namesFile != "" {
 			return addDevicesToCluster(cmd, node, f.namesFile)
 		}
-		console := newConsole(cmd)
-		name, err := console.name(args, checkName)
-		if err != nil {
-			return err
-		}
-		secret, hash, err := f.hashFor(console, args)
-		if err != nil {
-			return err
-		}
-		if err := send(cmd, node, name, hash); err != nil {
-			return err
-		}
-		return printSecret(cmd, secret)
+		return f.setPassword(cmd, args, checkName, func(name, hash string) error { return send(cmd, node, name, hash) })
 	}
+}
+
+// setPassword calls store with the user's name and the hash of the new password, and then prints the secret if it has generated one.
+func (f *secretFlags) setPassword(cmd *cobra.Command, args []string, checkName func(string) error, store func(name, hash string) error) error {
+	console := newConsole(cmd)
+	name, err := console.name(args, checkName)
+	if err != nil {
+		return err
+	}
+	secret, hash, err := f.hashFor(console, args)
+	if err != nil {
+		return err
+	}
+	if err := store(name, hash); err != nil {
+		return err
+	}
+	return printSecret(cmd, secret)
 }
 
 // hashFor returns the hash of the user's password, or the value of --hash. With --generate-secret it returns a new secret and its hash
