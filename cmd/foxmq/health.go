@@ -17,10 +17,6 @@ import (
 )
 
 func newHealth() *cobra.Command {
-	addr := admin.DefaultAddr
-	var timeout time.Duration
-	live := false
-	var flags *accessFlags
 	cmd := &cobra.Command{
 		Use:   "health [CONFIG_DIR]",
 		Short: "Tell by the exit code whether the node on this machine is ready",
@@ -30,36 +26,36 @@ its process answers. Restart a node only if --live fails, since a node that is n
 Without --admin-addr, the address comes from FOXMQ_ADMIN_ADDR, or from admin-addr in foxmq.toml of CONFIG_DIR (default foxmq.d). If
 neither is set and the node has fallen back to a free port because the default port was in use, that port is used.`,
 		Args: arguments(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			named := cmd.Flags().Changed("admin-addr")
-			if err := config.MergeEnv(cmd.Flags(), os.Getenv); err != nil {
-				return err
-			}
-			access, err := flags.access(cmd)
-			if err != nil {
-				return err
-			}
-			node, path := access.client(addr), "/readyz"
-			if !named {
-				node = access.localClient(append(args, config.DefaultDir)[0])
-			}
-			if live {
-				path = "/healthz"
-			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
-			defer cancel()
-			answer, err := node.probe(ctx, path)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintln(cmd.OutOrStdout(), answer)
-			return nil
-		},
 	}
-	flags = newAccessFlags(cmd)
-	cmd.Flags().StringVar(&addr, "admin-addr", addr, "`host:port` of the node's admin listener")
-	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "how long to wait for the answer")
-	cmd.Flags().BoolVar(&live, "live", live, "check only that the process answers, to decide whether to restart it")
+	flags := newAccessFlags(cmd)
+	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of the node's admin listener")
+	timeout := cmd.Flags().Duration("timeout", 2*time.Second, "how long to wait for the answer")
+	live := cmd.Flags().Bool("live", false, "check only that the process answers, to decide whether to restart it")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		named := cmd.Flags().Changed("admin-addr")
+		if err := config.MergeEnv(cmd.Flags(), os.Getenv); err != nil {
+			return err
+		}
+		access, err := flags.access(cmd)
+		if err != nil {
+			return err
+		}
+		node, path := access.client(*addr), "/readyz"
+		if !named {
+			node = access.localClient(append(args, config.DefaultDir)[0])
+		}
+		if *live {
+			path = "/healthz"
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
+		defer cancel()
+		answer, err := node.probe(ctx, path)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(cmd.OutOrStdout(), answer)
+		return nil
+	}
 	return cmd
 }
 

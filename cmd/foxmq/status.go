@@ -16,11 +16,6 @@ import (
 )
 
 func newStatus() *cobra.Command {
-	var (
-		timeout                time.Duration
-		verbose, asJSON, again bool
-	)
-	var flags *accessFlags
 	cmd := &cobra.Command{
 		Use:   "status [ADMIN_ADDR...]",
 		Short: "Show the state of the cluster, as reported by one or more nodes",
@@ -36,36 +31,36 @@ Below the tables is a line for each problem that a node reports, with its remedy
 LAG is how many transactions a node is behind the most advanced node that was asked. Nodes with the same INDEX must have the
 same HASH. With --verbose, UNANSWERED is how many of the node's events the peer has not acknowledged yet, and DELAY is the
 node's estimate of how long a message takes to reach the peer.`,
-		RunE: func(cmd *cobra.Command, addrs []string) error {
-			access, err := flags.access(cmd)
-			if err != nil {
-				return err
-			}
-			var nodes []*adminClient
-			for _, addr := range addrs {
-				nodes = append(nodes, access.client(addr))
-			}
-			if nodes == nil {
-				nodes = append(nodes, access.localClient(config.DefaultDir))
-			}
-			show := func(ctx context.Context, w io.Writer) error {
-				answers := askAll(ctx, nodes, timeout)
-				if asJSON {
-					return errors.Join(writeJSON(w, answers), failures(answers))
-				}
-				return errors.Join(writeTable(w, answers, verbose), failures(answers))
-			}
-			if again {
-				return watch(cmd, show)
-			}
-			return show(cmd.Context(), cmd.OutOrStdout())
-		},
 	}
-	flags = newAccessFlags(cmd, tokenSettings...)
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show each node's peers too")
-	cmd.Flags().BoolVarP(&again, "watch", "w", false, "refresh every second, until Ctrl-C")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the nodes' complete status as JSON")
-	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Second, "how long to wait for the answers")
+	flags := newAccessFlags(cmd, tokenSettings...)
+	verbose := cmd.Flags().BoolP("verbose", "v", false, "show each node's peers too")
+	again := cmd.Flags().BoolP("watch", "w", false, "refresh every second, until Ctrl-C")
+	asJSON := cmd.Flags().Bool("json", false, "print the nodes' complete status as JSON")
+	timeout := cmd.Flags().Duration("timeout", 2*time.Second, "how long to wait for the answers")
+	cmd.RunE = func(cmd *cobra.Command, addrs []string) error {
+		access, err := flags.access(cmd)
+		if err != nil {
+			return err
+		}
+		var nodes []*adminClient
+		for _, addr := range addrs {
+			nodes = append(nodes, access.client(addr))
+		}
+		if nodes == nil {
+			nodes = append(nodes, access.localClient(config.DefaultDir))
+		}
+		show := func(ctx context.Context, w io.Writer) error {
+			answers := askAll(ctx, nodes, *timeout)
+			if *asJSON {
+				return errors.Join(writeJSON(w, answers), failures(answers))
+			}
+			return errors.Join(writeTable(w, answers, *verbose), failures(answers))
+		}
+		if *again {
+			return watch(cmd, show)
+		}
+		return show(cmd.Context(), cmd.OutOrStdout())
+	}
 	return cmd
 }
 
