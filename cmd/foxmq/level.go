@@ -51,18 +51,13 @@ func describeLevel(s *node.LevelStatus) string {
 		text += ", held by --hold-level"
 	case s.Next > s.Level:
 		text += fmt.Sprintf(", rises to %d in %v", s.Next, s.RisesIn.Round(time.Second))
-	case len(s.WaitsFor) > 0:
-		text += fmt.Sprintf(", %d when %s too", s.Level+1, supportClause(s.WaitsFor))
+	case len(s.WaitsFor) == 1:
+		text += fmt.Sprintf(", %d when %s speaks it too", s.Level+1, membership.Name(s.WaitsFor))
+	case len(s.WaitsFor) > 1:
+		text += fmt.Sprintf(", %d when %s speak it too", s.Level+1, membership.Name(s.WaitsFor))
 	}
 	if len(s.Without) > 0 {
 		text += ", without " + membership.Name(s.Without)
 	}
 	return text
-}
-
-func supportClause(members []int) string {
-	if len(members) == 1 {
-		return membership.Name(members) + " speaks it"
-	}
-	return membership.Name(members) + " speak it"
 }

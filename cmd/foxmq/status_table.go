@@ -53,9 +53,6 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 	return t.Flush()
 }
 
-// levelText formats a machine level. FoxMQ's first release reports no level, and is at level 1.
-func levelText(is uint64) string { return strconv.FormatUint(max(is, 1), 10) }
-
 // writeAlone writes a line for each node that has no address book.
 func writeAlone(w io.Writer, nodes []*status.Status) {
 	for _, s := range nodes {
@@ -99,7 +96,7 @@ func writeNode(w io.Writer, s *status.Status, lag uint64) {
 	for _, bytes := range []int64{log, data, free, s.Memory.Heap, s.Memory.Resident} {
 		fmt.Fprintf(w, "\t%s", formatSize(bytes))
 	}
-	fmt.Fprintf(w, "\t%s\n", levelText(n.Level.Level))
+	fmt.Fprintf(w, "\t%d\n", max(n.Level.Level, 1)) // FoxMQ's first release reports no level, and is at level 1
 }
 
 // writePeers prints a node's view of its peers. The lag of a peer is known only if that peer was queried too.
@@ -182,7 +179,7 @@ func writeMembers(w io.Writer, answers []answer) error {
 			clock = fmt.Sprintf("%+.3fs", ahead.Seconds())
 		}
 		if m.node.Speaks > 0 {
-			level = levelText(m.node.Speaks)
+			level = strconv.FormatUint(m.node.Speaks, 10)
 		}
 		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", member, m.Addr, state, lasts, rtt, clock, level)
 	}

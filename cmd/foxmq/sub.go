@@ -142,8 +142,7 @@ type output struct {
 }
 
 func (o *output) flush() error {
-	_, err := o.to.Write(o.text)
-	if err != nil {
+	if _, err := o.to.Write(o.text); err != nil {
 		return err
 	}
 	for _, m := range o.pending {
