@@ -179,24 +179,17 @@ func (s *Server) Run(ctx context.Context) error {
 	var err error
 	select {
 	case err = <-served:
-		_ = server.Close()
 	case <-ctx.Done():
-		shutdown(server)
+		stopping, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		defer cancel()
+		_ = server.Shutdown(stopping) // if requests are still running after stopTimeout, Close ends them
 		err = <-served
 	}
+	_ = server.Close()
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
 	return fmt.Errorf("serve admin requests: %w", err)
-}
-
-// shutdown waits for running requests, up to stopTimeout.
-func shutdown(server *http.Server) {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-	defer cancel()
-	if server.Shutdown(ctx) != nil {
-		_ = server.Close()
-	}
 }
 
 // section holds the routes of one subject.

@@ -36,10 +36,7 @@ func (s *Server) showClient(ctx context.Context, q *inspect.DetailQuery) (inspec
 	if errors.Is(err, inspect.ErrNotFound) {
 		err = errNoClient
 	}
-	if err != nil {
-		return inspect.ClientDetail{}, err
-	}
-	return *client, nil
+	return client, err
 }
 
 func (s *Server) disconnect(ctx context.Context, in *disconnection) (none, error) {

@@ -58,24 +58,20 @@ func writeLine(w http.ResponseWriter, status int, text string) error {
 // maxScrapes is how many requests for /metrics are answered at a time. Prometheus needs one; to protect the node, further ones get 503.
 const maxScrapes = 3
 
-// metrics serves the metrics of c, the Go runtime and the process. It has its own registry, to leave out metrics that libraries
-// register globally. The response of about 20 KB is not worth compressing.
-func metrics(c prometheus.Collector, log *zap.Logger) http.Handler {
-	r := prometheus.NewRegistry()
-	r.MustRegister(c, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
-		ErrorLog:            zap.NewStdLog(log),
-		ErrorHandling:       promhttp.ContinueOnError,
-		MaxRequestsInFlight: maxScrapes,
-		DisableCompression:  true,
-	})
-}
-
+// metricsRoutes serves the metrics of the node, the Go runtime and the process. It has its own registry, to leave out metrics that
+// libraries register globally. The response of about 20 KB is not worth compressing.
 func (s *Server) metricsRoutes() []route {
 	if s.cfg.Metrics == nil {
 		return nil
 	}
-	h := metrics(s.cfg.Metrics, s.cfg.Logger)
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(s.cfg.Metrics, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	h := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
+		ErrorLog:            zap.NewStdLog(s.cfg.Logger),
+		ErrorHandling:       promhttp.ContinueOnError,
+		MaxRequestsInFlight: maxScrapes,
+		DisableCompression:  true,
+	})
 	return []route{raw("GET /metrics", tokens.Viewer, "This node's metrics for Prometheus", textMedia,
 		func(w http.ResponseWriter, r *http.Request, _ *none) error { h.ServeHTTP(w, r); return nil })}
 }

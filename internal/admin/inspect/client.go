@@ -41,29 +41,29 @@ type Flight struct {
 }
 
 // Client returns one client, or ErrNotFound.
-func (c *Cluster) Client(ctx context.Context, q *DetailQuery) (*ClientDetail, error) {
+func (c *Cluster) Client(ctx context.Context, q *DetailQuery) (ClientDetail, error) {
 	var stored *ClientDetail
 	if err := c.withState(func(m *replica.Machine) { stored = c.storedClient(m, q) }); err != nil {
-		return nil, err
+		return ClientDetail{}, err
 	}
 	nodes := c.cfg.Members.Numbers() // ask all nodes: one may be ahead of this node, or have admitted the client without a quorum
 	if stored != nil {
 		if nodes = []int{stored.Node}; !stored.Connected {
-			return stored, nil
+			return *stored, nil
 		}
 	}
 	answers, silent := c.client.Each(ctx, nodes, func(int) *DetailQuery { return q })
 	for _, a := range answers {
 		if a.Value != nil {
 			a.Value.ClientID, a.Value.Node = q.ClientID, a.Node
-			return a.Value, nil
+			return *a.Value, nil
 		}
 	}
 	if stored == nil {
-		return nil, ErrNotFound
+		return ClientDetail{}, ErrNotFound
 	}
 	stored.Meta.Silent = silent
-	return stored, nil
+	return *stored, nil
 }
 
 // storedClient returns the replicated state's data on a client, or nil.

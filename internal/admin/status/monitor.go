@@ -50,27 +50,24 @@ func (m *Monitor) Run(ctx context.Context) {
 	// The queues can only be read on the goroutine that applies transactions. Read them from a separate goroutine, so that other problems are
 	// still found if that one is stuck.
 	reader.Go(func() {
-		repeat(ctx, func() time.Duration {
+		for {
 			var views []replica.QueueView
 			if queues.Load() > 0 {
 				views, _ = m.readQueues() // it fails only when the node stops
 			}
 			m.queues.Store(&views)
-			return checkInterval * time.Duration(1+len(views)/queuesPerCheck)
-		})
+			if !pace.Sleep(ctx, checkInterval*time.Duration(1+len(views)/queuesPerCheck)) {
+				return
+			}
+		}
 	})
-	repeat(ctx, func() time.Duration {
+	for {
 		s := m.Status()
 		queues.Store(int64(s.Node.Machine.WorkQueues))
 		m.journal.update(s.Problems, time.Now())
-		return checkInterval
-	})
-}
-
-// repeat calls f until ctx ends. The function f returns the pause before its next call.
-func repeat(ctx context.Context, f func() time.Duration) {
-	for pause := f(); pace.Sleep(ctx, pause); {
-		pause = f()
+		if !pace.Sleep(ctx, checkInterval) {
+			return
+		}
 	}
 }
 
