@@ -66,11 +66,7 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	for _, w := range c.Workloads {
 		for round := range c.Rounds {
 			for _, t := range c.Targets {
-				var result Result
-				err := withTarget(ctx, t, func(b Broker) (err error) {
-					result, err = Measure(ctx, w, b, c)
-					return err
-				})
+				result, err := withTarget(ctx, t, func(b Broker) (Result, error) { return Measure(ctx, w, b, c) })
 				if err != nil {
 					return report, fmt.Errorf("measure %s with %s: %w", t.Name, w.Name, err)
 				}
@@ -88,10 +84,10 @@ func Measure(ctx context.Context, w Workload, b Broker, c Config) (Result, error
 }
 
 // withTarget calls f while the target is running.
-func withTarget(ctx context.Context, t Target, f func(Broker) error) (err error) {
+func withTarget[R any](ctx context.Context, t Target, f func(Broker) (R, error)) (result R, err error) {
 	b, stop, err := t.Start(ctx)
 	if err != nil {
-		return fmt.Errorf("start: %w", err)
+		return result, fmt.Errorf("start: %w", err)
 	}
 	if stop != nil {
 		defer func() {

@@ -36,11 +36,7 @@ func (i *Idleness) String() string {
 
 // Idle starts a target, waits until it is idle, and measures its processor time and consensus events for the duration d.
 func Idle(ctx context.Context, t Target, d time.Duration) (*Idleness, error) {
-	var idle *Idleness
-	err := withTarget(ctx, t, func(b Broker) (err error) {
-		idle, err = watchIdle(ctx, t.Name, b, d)
-		return err
-	})
+	idle, err := withTarget(ctx, t, func(b Broker) (*Idleness, error) { return watchIdle(ctx, t.Name, b, d) })
 	if err != nil {
 		return nil, fmt.Errorf("measure %s idle: %w", t.Name, err)
 	}

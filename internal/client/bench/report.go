@@ -176,9 +176,7 @@ func ShortTime(d time.Duration) string {
 func writePlain(w io.Writer, table [][]string) error {
 	aligned := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, line := range table {
-		if _, err := fmt.Fprintln(aligned, strings.Join(line, "\t")); err != nil {
-			return err
-		}
+		fmt.Fprintln(aligned, strings.Join(line, "\t"))
 	}
 	return aligned.Flush()
 }
