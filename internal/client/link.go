@@ -137,11 +137,11 @@ func (c *Client) leave() {
 // keeps trying after a refusal, since the operator may fix the cause. But it does not take its session back from another client, because
 // the two would then disconnect each other forever.
 func isPermanent(err error, reached bool) bool {
-	var refused *RefusedError
+	refused, isRefusal := errors.AsType[*RefusedError](err)
 	switch {
 	case errors.Is(err, errGone), errors.Is(err, ErrNoHistory) && !reached:
 		return true
-	case !errors.As(err, &refused):
+	case !isRefusal:
 		return false
 	case refused.First > 0:
 		return true

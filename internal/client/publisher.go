@@ -59,11 +59,11 @@ func NewPublisher(link Link) *Publisher {
 	p := &Publisher{
 		link: link, persistent: link.Options.SessionExpiry > 0, cancel: cancel,
 		over: make(chan struct{}), sending: make(chan struct{}, 1), changed: make(chan struct{}),
+		locals: locals{lock: make(chan struct{}, 1), all: map[uint32]*Subscriber{}},
 	}
 	o := link.Options
 	o.Ping = true
 	o.onMessage = func(_ *Client, m *mqtt.Publish) { p.locals.dispatch(m) }
-	p.locals.lock = make(chan struct{}, 1)
 	go func() {
 		defer close(p.over)
 		p.end(p.link.run(ctx, &o, func(ctx context.Context, c *Client) error {

@@ -73,9 +73,6 @@ func (l *locals) add(feed Feed) (*Subscriber, error) {
 	s := &Subscriber{
 		feed: feed, ready: make(chan struct{}), over: make(chan struct{}), arrived: pace.NewSignal(), room: pace.NewSignal(),
 	}
-	if l.all == nil {
-		l.all = map[uint32]*Subscriber{}
-	}
 	l.all[feed.ID] = s
 	return s, nil
 }

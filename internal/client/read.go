@@ -34,7 +34,6 @@ func (c *Client) handle(p mqtt.Packet) error {
 	switch p := p.(type) {
 	case *mqtt.Publish:
 		c.deliver(p)
-		return nil
 	case *mqtt.Puback:
 		c.noteAck((*mqtt.Ack)(p))
 		return c.acknowledged(p.Type(), (*mqtt.Ack)(p))
@@ -44,7 +43,6 @@ func (c *Client) handle(p mqtt.Packet) error {
 			return c.acknowledged(p.Type(), (*mqtt.Ack)(p))
 		}
 		c.release(p.PacketID)
-		return nil
 	case *mqtt.Pubcomp:
 		if p.Code == mqtt.PacketIdentifierNotFound { // the server got the PUBREL on an earlier connection
 			p.Code = mqtt.Success
@@ -53,7 +51,6 @@ func (c *Client) handle(p mqtt.Packet) error {
 	case *mqtt.Pubrel:
 		delete(c.received, p.PacketID)
 		c.answer(&mqtt.Pubcomp{PacketID: p.PacketID})
-		return nil
 	case *mqtt.Suback:
 		p.UserProperties = slices.Clone(p.UserProperties) // the properties point into the read buffer
 		return c.answered(p.PacketID, p)
@@ -63,11 +60,12 @@ func (c *Client) handle(p mqtt.Packet) error {
 		if err := c.answered(pingID, p); !c.options.Ping {
 			return err
 		}
-		return nil
 	case *mqtt.Disconnect:
 		return refusal(mqtt.TypeDisconnect, p.Code, p.ReasonString, p.UserProperties)
+	default:
+		return fmt.Errorf("unexpected %s", p.Type())
 	}
-	return fmt.Errorf("unexpected %s", p.Type())
+	return nil
 }
 
 // release answers a PUBREC with PUBREL.

@@ -113,7 +113,8 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 		}
 		start := time.Now()
 		err := s.link.runOnce(ctx, o, s.begin)
-		lost := takenOver(err)
+		refused, ok := errors.AsType[*RefusedError](err)
+		lost := ok && refused.Packet == mqtt.TypeDisconnect && refused.Code == mqtt.SessionTakenOver
 		if ctx.Err() != nil || isPermanent(err, s.wasGranted()) && !lost {
 			return err
 		}
@@ -124,11 +125,6 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 			return ctx.Err()
 		}
 	}
-}
-
-func takenOver(err error) bool {
-	var refused *RefusedError
-	return errors.As(err, &refused) && refused.Packet == mqtt.TypeDisconnect && refused.Code == mqtt.SessionTakenOver
 }
 
 // begin subscribes on a new connection.

@@ -18,13 +18,10 @@ import (
 
 // cause returns the innermost error, without the context that wraps it.
 func cause(err error) error {
-	for {
-		inner := errors.Unwrap(err)
-		if inner == nil {
-			return err
-		}
-		err = inner
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
 	}
+	return err
 }
 
 // Explain shortens a connection error for the user, and adds the server's URL and a remedy. Call it only after the client has ended.
@@ -70,7 +67,11 @@ func remedy(err error) string {
 		return "--cafile takes the certificate to trust; a FoxMQ node writes its own to key_N.crt in its configuration directory"
 	}
 	if name, ok := errors.AsType[x509.HostnameError](err); ok {
-		return fmt.Sprintf("connect to a name that the certificate has: %q", append(name.Certificate.DNSNames, addresses(name.Certificate)...))
+		names := name.Certificate.DNSNames
+		for _, ip := range name.Certificate.IPAddresses {
+			names = append(names, ip.String())
+		}
+		return fmt.Sprintf("connect to a name that the certificate has: %q", names)
 	}
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -79,13 +80,6 @@ func remedy(err error) string {
 		return "there is no such socket: is the broker running with --unix-socket?"
 	}
 	return ""
-}
-
-func addresses(c *x509.Certificate) (all []string) {
-	for _, ip := range c.IPAddresses {
-		all = append(all, ip.String())
-	}
-	return all
 }
 
 func refusalRemedy(refused *client.RefusedError) string {

@@ -44,14 +44,12 @@ func ParseFormat(s string) (Format, error) {
 	for len(s) > 0 {
 		i := strings.IndexAny(s, `%@\`)
 		if i < 0 {
-			i = len(s)
+			return append(f, directive{text: s}), nil
 		}
 		if i > 0 {
 			f = append(f, directive{text: s[:i]})
-			s = s[i:]
-			continue
 		}
-		d, rest, err := parseDirective(s[0], s[1:])
+		d, rest, err := parseDirective(s[i], s[i+1:])
 		if err != nil {
 			return nil, err
 		}

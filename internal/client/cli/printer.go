@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 	"unicode"
@@ -37,23 +38,20 @@ func (p *Printer) Bind(flags *pflag.FlagSet) {
 // Ready prepares the Printer by parsing the format. Call it after the flags are parsed, with whether the output is a terminal.
 func (p *Printer) Ready(terminal bool) (err error) {
 	p.safe = terminal
-	format := p.format
-	switch {
-	case format != "":
-	case p.json:
-		format = "%j"
-	case p.verbose:
-		format = "%t %p"
-	default:
-		format = "%p"
+	format := "%p"
+	if p.verbose {
+		format = "%t " + format
 	}
-	if p.Sender && p.format == "" && !p.json {
+	if p.Sender {
 		format = "%u %c " + format
 	}
-	if p.Order && p.format == "" && !p.json {
+	if p.Order {
 		format = "%i %T " + format
 	}
-	if p.parsed, err = ParseFormat(format); err != nil {
+	if p.json {
+		format = "%j"
+	}
+	if p.parsed, err = ParseFormat(cmp.Or(p.format, format)); err != nil {
 		return fmt.Errorf("--format %q: %w", p.format, err)
 	}
 	return nil

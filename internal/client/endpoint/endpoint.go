@@ -37,7 +37,6 @@ func Parse(s string) (*Endpoint, error) {
 	if err != nil {
 		return nil, errors.Unwrap(err) // the inner error omits the URL, which may contain a password
 	}
-	u.Scheme = strings.ToLower(u.Scheme)
 	port, known := ports[u.Scheme]
 	switch {
 	case !known:
