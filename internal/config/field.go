@@ -2,7 +2,6 @@ package config
 
 import (
 	"reflect"
-	"strconv"
 	"time"
 )
 
@@ -64,9 +63,6 @@ func (f *field) parse(s string) (any, error) {
 
 // String returns the value in the form that Set takes.
 func (f *field) String() string {
-	if !f.value.IsValid() { // pflag calls String on the zero value of this type
-		return ""
-	}
 	if f.isOff() {
 		return "0"
 	}
@@ -77,11 +73,8 @@ func (f *field) String() string {
 		if f.Type() == "bytes" {
 			return formatSize(v)
 		}
-		return strconv.Itoa(v)
-	case bool:
-		return strconv.FormatBool(v)
 	}
-	return formatList(f.value)
+	return formatValue(f.value)
 }
 
 // Type returns the placeholder for the value in the help text.

@@ -117,10 +117,10 @@ func splitList(s string) []string {
 	return all
 }
 
-// formatList joins the elements of a list with commas. It returns a string unchanged.
-func formatList(v reflect.Value) string {
+// formatValue returns a value as text. It joins the elements of a list with commas.
+func formatValue(v reflect.Value) string {
 	if v.Kind() != reflect.Slice {
-		return v.String()
+		return fmt.Sprint(v)
 	}
 	parts := make([]string, v.Len())
 	for i := range parts {
