@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -84,9 +85,4 @@ func (r *Recorder) sightings(latest int, judges []event.ID, now time.Time) []Sig
 }
 
 // Sighted returns when the event left or arrived, or zero if that was before recording began.
-func (v *Vertex) Sighted() time.Time {
-	if v.Sent.IsZero() {
-		return v.Seen
-	}
-	return v.Sent
-}
+func (v *Vertex) Sighted() time.Time { return cmp.Or(v.Sent, v.Seen) }
