@@ -37,8 +37,9 @@ func benchCluster(b *testing.B, n int, arrived chan time.Time) ([]*node, []*sink
 	for i, m := range members {
 		sinks[i] = newSink()
 		sinks[i].arrived = arrived
-		nodes[i] = run(b, Config{
-			Book: book, Self: i, Key: m.key, Conn: sockets[i], Handler: sinks[i], MaxBackoff: time.Second,
+		nodes[i] = run(b, setup{
+			Book: book, Self: i, Handler: sinks[i],
+			Config: Config{Key: m.key, Conn: sockets[i], MaxBackoff: time.Second},
 		})
 	}
 	for _, s := range sinks {

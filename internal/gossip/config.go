@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -35,7 +34,7 @@ type Handler interface {
 // leaves it to Questions to limit their rate. Only members may send them, and Serve is given the sender's member number.
 type Questions interface {
 	Server
-	// Takes reports whether a request is a question, and so must be passed to this Serve instead of Config.Server.
+	// Takes reports whether a request is a question, and so must be passed to this Serve instead of Roster.Server.
 	Takes(request []byte) bool
 }
 
@@ -48,29 +47,24 @@ type Server interface {
 	Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error
 }
 
-// Config configures a Transport. It needs Key, one of Listen and Conn, and Cluster or Book. Book, Self, Handler and Server make up
-// the first [Roster]. Without a Book there are no peers until [Transport.SetRoster] is called.
+// Config configures a Transport. It needs Cluster, Key, Holds and Absent. There are no peers until [Transport.SetRoster] is called.
 type Config struct {
-	// Cluster is the address book that the cluster was founded with; nil means Book. Its hash names the cluster, and a member's index
-	// in it is the member's number. Book has the same members in the same order, at their current addresses; see [Transport.Move].
-	Cluster, Book *addressbook.Book
+	// Cluster is the address book that the cluster was founded with. Its hash names the cluster, and a member's index in it is the
+	// member's number.
+	Cluster *addressbook.Book
 
 	// Empty means that this node's data directory has no event. Cluster is then only a guess: if peers name another founding book, Run asks
-	// them for it and may end with a [FoundedError]. Holds reports whether this node has events by now; if it is nil, !Empty is used.
+	// them for it and may end with a [FoundedError]. Holds reports whether this node has events by now.
 	Empty bool
 	Holds func() bool
-	// Absent returns the members that have not yet reported over this transport that they have no events. If it is nil, all
-	// other members count as absent.
+	// Absent returns the members that have not yet reported over this transport that they have no events.
 	Absent func() []int
 
-	Self      int               // this node's index in the book
-	Key       *ecdsa.PrivateKey // the private key of Book.Members[Self]
-	Handler   Handler
-	Questions Questions   // nil: questions go to Server like other requests
-	Server    Server      // nil: requests are refused
-	Log       *zap.Logger // nil: silent
+	Key       *ecdsa.PrivateKey // this node's private key
+	Questions Questions         // nil: questions go to Roster.Server like other requests
+	Log       *zap.Logger       // nil: silent
 
-	Listen string         // UDP host:port for listening and dialling; without a Book it defaults to the address in the roster
+	Listen string         // UDP host:port for listening and dialling; it defaults to this node's address in the roster
 	Conn   net.PacketConn // if set, it is used instead of a socket on Listen; Run closes it
 
 	// QueueMessages and QueueBytes limit the queue of messages for one peer. If either limit is exceeded, the whole queue is dropped. Defaults
@@ -107,7 +101,6 @@ func (c Config) withDefaults() Config {
 	c.MaxPenalty = cmp.Or(c.MaxPenalty, max(c.Penalty, 10*time.Minute))
 	c.ServeRate = cmp.Or(c.ServeRate, 64<<20)
 	c.StallTimeout = cmp.Or(c.StallTimeout, 10*time.Second)
-	c.Cluster = cmp.Or(c.Cluster, c.Book)
 	c.Log = cmp.Or(c.Log, zap.NewNop())
 	return c
 }
@@ -116,19 +109,10 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	switch {
-	case c.Cluster == nil || c.Key == nil || c.Book != nil && c.Handler == nil:
-		return errors.New("book, key and handler must be set")
-	case c.Book == nil:
-	case !slices.EqualFunc(c.Cluster.Members, c.Book.Members, sameKey):
-		return errors.New("the address book has other members than the one that the cluster was founded with")
-	case c.Self < 0 || c.Self >= len(c.Book.Members):
-		return fmt.Errorf("member %d is not in an address book of %d", c.Self, len(c.Book.Members))
-	case !c.Book.Members[c.Self].Key.Equal(&c.Key.PublicKey):
-		return fmt.Errorf("the key is not that of member %d", c.Self)
-	}
-	switch {
-	case c.Listen != "" && c.Conn != nil, c.Listen == "" && c.Conn == nil && c.Book != nil:
-		return errors.New("exactly one of listen address and connection must be set")
+	case c.Cluster == nil || c.Key == nil || c.Holds == nil || c.Absent == nil:
+		return errors.New("cluster, key, holds and absent must be set")
+	case c.Listen != "" && c.Conn != nil:
+		return errors.New("listen address and connection must not both be set")
 	case c.QueueMessages < 1 || c.QueueBytes < event.MaxMessage:
 		return fmt.Errorf("a queue must hold a message of %d bytes", event.MaxMessage)
 	case c.MinBackoff < 0 || c.MaxBackoff < c.MinBackoff:
@@ -142,5 +126,3 @@ func (c Config) Validate() error {
 	}
 	return nil
 }
-
-func sameKey(a, b addressbook.Member) bool { return a.Key.Equal(b.Key) }

@@ -27,8 +27,9 @@ func TestANodeIsNotAlarmedByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		book := newBook(members)
-		nodes := []*node{w.start(t, members, 0), run(t, Config{
-			Cluster: book, Book: at(book, 1, "10.0.0.9:19793"), Self: 1, Key: members[1].key, Conn: w.socket(t, members[1].addr),
+		nodes := []*node{w.start(t, members, 0), run(t, setup{
+			Book: at(book, 1, "10.0.0.9:19793"), Self: 1,
+			Config: Config{Cluster: book, Key: members[1].key, Conn: w.socket(t, members[1].addr)},
 		})}
 		time.Sleep(10 * time.Minute)
 		for i, n := range nodes {
@@ -64,8 +65,8 @@ func TestACopiedNodeAndItsOriginalSeeEachOther(t *testing.T) {
 	members, sockets := newMembers(t, 3)
 	sockets[1].Close()
 	book := newBook(members)
-	original := run(t, Config{Book: book, Key: members[0].key, Conn: sockets[0]})
-	double := run(t, Config{Book: book, Key: members[0].key, Conn: sockets[2]})
+	original := run(t, setup{Book: book, Config: Config{Key: members[0].key, Conn: sockets[0]}})
+	double := run(t, setup{Book: book, Config: Config{Key: members[0].key, Conn: sockets[2]}})
 	expectDouble(t, original, members[2].addr)
 	expectDouble(t, double, members[0].addr)
 }
@@ -83,9 +84,12 @@ func TestAnOldMachineThatWasNotStoppedIsFound(t *testing.T) {
 		}
 		old := w.start(t, members, 0)
 		time.Sleep(time.Minute)
-		again := run(t, Config{
-			Cluster: book, Book: moved, Key: members[0].key, Conn: w.socket(t, "10.0.0.9:19793"),
-			MinBackoff: 50 * time.Millisecond, MaxBackoff: 2 * time.Second,
+		again := run(t, setup{
+			Book: moved,
+			Config: Config{
+				Cluster: book, Key: members[0].key, Conn: w.socket(t, "10.0.0.9:19793"),
+				MinBackoff: 50 * time.Millisecond, MaxBackoff: 2 * time.Second,
+			},
 		})
 		time.Sleep(20 * time.Second)
 		expectDouble(t, old, "10.0.0.9:19793")
@@ -112,7 +116,7 @@ func TestOnePeerAloneCannotInventADouble(t *testing.T) {
 	for _, s := range sockets[1:] {
 		s.Close()
 	}
-	n := run(t, Config{Book: newBook(members), Key: members[0].key, Conn: sockets[0]})
+	n := run(t, setup{Book: newBook(members), Config: Config{Key: members[0].key, Conn: sockets[0]}})
 	for i := range uint64(4 * chanceBurst) {
 		conn := enterAs(t, n, members, i+1, protocols...)
 		if err := conn.CloseWithError(codeReplaced, replacedFrom+"10.0.0.1:1"); err != nil {
@@ -127,7 +131,7 @@ func TestOnePeerAloneCannotInventADouble(t *testing.T) {
 
 // TestAnOldProgramGivesASignToo: an old program also reports a double, but without the double's address.
 func TestAnOldProgramGivesASignToo(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	for i := range uint64(chanceBurst + 1) {
 		if s := n.Stats(); s.Doubles > 0 {
 			t.Errorf("after %d signs: %+v", i, s)
@@ -144,8 +148,8 @@ func TestAnOldProgramGivesASignToo(t *testing.T) {
 func TestSomebodyElseAtTheOwnAddressIsNamed(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	book := newBook(members)
-	other := run(t, Config{Book: book, Self: 1, Key: members[1].key, Conn: sockets[1]})
-	n := run(t, Config{Cluster: book, Book: at(book, 0, members[1].addr), Key: members[0].key, Conn: sockets[0]})
+	other := run(t, setup{Book: book, Self: 1, Config: Config{Key: members[1].key, Conn: sockets[1]}})
+	n := run(t, setup{Book: at(book, 0, members[1].addr), Config: Config{Cluster: book, Key: members[0].key, Conn: sockets[0]}})
 	got := fields(n.awaitLog(t, "this node's address answers with another key"))
 	if got["remote_addr"] != members[1].addr || got["peer_key"] != addressbook.Fingerprint(&members[1].key.PublicKey) {
 		t.Errorf("logged %v", got)

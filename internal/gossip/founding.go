@@ -25,7 +25,7 @@ import (
 // FoundedError ends Run when peers have told a node without data (Config.Empty) which cluster it belongs to. The node must restart as a
 // member of that cluster, possibly with another member number.
 type FoundedError struct {
-	Book *addressbook.Book // founding book; it has the keys of Config.Book
+	Book *addressbook.Book // founding book; it has the keys of Config.Cluster
 }
 
 func (e *FoundedError) Error() string {
@@ -54,16 +54,8 @@ func (e *otherBookError) Error() string {
 
 func (e *otherBookError) Unwrap() error { return errRefused }
 
-// hasEvents reports whether this node has events by now.
-func (t *Transport) hasEvents() bool {
-	if t.cfg.Holds == nil {
-		return !t.cfg.Empty
-	}
-	return t.cfg.Holds()
-}
-
 // seeksFoundingBook reports whether this node asks its peers for the founding book.
-func (t *Transport) seeksFoundingBook() bool { return t.cfg.Empty && !t.hasEvents() }
+func (t *Transport) seeksFoundingBook() bool { return t.cfg.Empty && !t.cfg.Holds() }
 
 // compareBooks lets whichever side has no events ask the other one for the founding book. It returns the error with which to
 // end the connection.
@@ -104,7 +96,7 @@ func (p *peer) serveFoundingBook(conn *quic.Conn) {
 			return errElsewhere
 		}
 		holds := byte(0)
-		if p.t.hasEvents() {
+		if p.t.cfg.Holds() {
 			holds = 1
 		}
 		_, err := r.buffer.Write(append([]byte{holds}, p.t.cfg.Cluster.Encode()...))
@@ -169,7 +161,7 @@ func (t *Transport) credible() int { return event.Members(len(t.members())).Faul
 // events, as after the loss of the other disks, all of those must name this book. If none has events, as in a new cluster, the book that
 // more members use wins; in a tie, the book with the lower hash wins.
 func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
-	unconfirmed := t.unconfirmed()
+	unconfirmed := t.cfg.Absent() // all but those that have connected with this node's founding book and reported having no events
 	same, holders, others, complete := t.bookAnswers.count(unconfirmed, book)
 	switch left := len(t.members()) - len(unconfirmed); {
 	case !complete || others > 0:
@@ -179,19 +171,6 @@ func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
 	default:
 		return same == left && bytes.Compare(book[:], t.book[:]) < 0
 	}
-}
-
-// unconfirmed returns the other members, except those that have connected with this node's founding book and reported having no events.
-func (t *Transport) unconfirmed() (members []int) {
-	if t.cfg.Absent != nil {
-		return t.cfg.Absent()
-	}
-	for i, p := range t.members() {
-		if p != nil {
-			members = append(members, i)
-		}
-	}
-	return members
 }
 
 // bookAnswers collects the peers' answers about the founding book.

@@ -23,7 +23,7 @@ type seeker struct {
 }
 
 // seek starts a seeker.
-func seek(t *testing.T, cfg Config) *seeker {
+func seek(t *testing.T, cfg setup) *seeker {
 	t.Helper()
 	cfg.Empty = true
 	n := prepare(t, cfg)
@@ -56,14 +56,14 @@ func (s *seeker) awaitFounded(t *testing.T) *addressbook.Book {
 type town struct {
 	members       []member
 	founding, now *addressbook.Book
-	last          Config // of the missing member
+	last          setup // of the missing member
 }
 
 func newTown(t *testing.T, n int) *town {
 	members, sockets := newMembers(t, n)
 	c := &town{members: members, now: newBook(members)}
 	c.founding = at(c.now, 0, "founder:1")
-	c.last = Config{Book: c.now, Self: n - 1, Key: members[n-1].key, Conn: sockets[n-1]}
+	c.last = setup{Book: c.now, Self: n - 1, Config: Config{Key: members[n-1].key, Conn: sockets[n-1]}}
 	for _, s := range sockets[:n-1] {
 		s.Close()
 	}
@@ -71,8 +71,8 @@ func newTown(t *testing.T, n int) *town {
 }
 
 // config returns the configuration of a member that knows the cluster and has events.
-func (c *town) config(self int) Config {
-	return Config{Cluster: c.founding, Book: c.now, Self: self, Key: c.members[self].key, Listen: c.members[self].addr}
+func (c *town) config(self int) setup {
+	return setup{Book: c.now, Self: self, Config: Config{Cluster: c.founding, Key: c.members[self].key, Listen: c.members[self].addr}}
 }
 
 // TestANodeWithoutDataLearnsWhatItsClusterIs: enough members send it the founding book, and it restarts with another member number.
@@ -226,7 +226,7 @@ func TestTwoHalvesWithoutEventsAgree(t *testing.T) {
 		stays = 1
 	}
 	var nodes []*seeker
-	for i, cfg := range []Config{c.config(0), c.config(1), c.config(2), last} {
+	for i, cfg := range []setup{c.config(0), c.config(1), c.config(2), last} {
 		cfg.Cluster = books[i%2]
 		cfg.Absent = func() []int { return []int{(i + 1) % 4, (i + 3) % 4} }
 		nodes = append(nodes, seek(t, cfg))
@@ -282,7 +282,7 @@ func TestAClusterOfOtherMembersIsNamed(t *testing.T) {
 func TestAnOldProgramIsNotAsked(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	sockets[1].Close()
-	s := seek(t, Config{Book: newBook(members), Key: members[0].key, Conn: sockets[0]})
+	s := seek(t, setup{Book: newBook(members), Config: Config{Key: members[0].key, Conn: sockets[0]}})
 	conn, err := intrudeAs(t, members[0].addr, members[1].key, protocol2)
 	if err != nil {
 		t.Fatal(err)
@@ -307,7 +307,7 @@ func TestNonsenseAboutTheFoundingBookIsPunished(t *testing.T) {
 	sockets[1].Close()
 	book := newBook(members)
 	founding := at(book, 1, "founder:1")
-	s := seek(t, Config{Book: book, Key: members[0].key, Conn: sockets[0]})
+	s := seek(t, setup{Book: book, Config: Config{Key: members[0].key, Conn: sockets[0]}})
 	conn, err := intrude(t, members[0].addr, members[1].key)
 	if err != nil {
 		t.Fatal(err)
@@ -339,10 +339,13 @@ func TestWaitingForTheFoundingBookCostsNobodyItsPlace(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 4)
 		now := newBook(members)
 		founding := at(now, 0, "founder:1")
-		config := func(self int) Config {
-			return Config{
-				Cluster: founding, Book: now, Self: self, Key: members[self].key, Conn: w.socket(t, members[self].addr),
-				MinBackoff: 50 * time.Millisecond, MaxBackoff: 2 * time.Second,
+		config := func(self int) setup {
+			return setup{
+				Book: now, Self: self,
+				Config: Config{
+					Cluster: founding, Key: members[self].key, Conn: w.socket(t, members[self].addr),
+					MinBackoff: 50 * time.Millisecond, MaxBackoff: 2 * time.Second,
+				},
 			}
 		}
 		cfg := config(3)

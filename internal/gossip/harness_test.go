@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -19,6 +20,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -65,10 +67,21 @@ func (r *recorder) Message(peer int, m *event.Message) error {
 	return nil
 }
 
-// recorder is a transport under test, with its handler and its log.
+// setup describes a node under test: its Config and its first Roster.
+type setup struct {
+	Config // Cluster defaults to Book, Holds to !Empty, and Absent to all other members
+
+	Book    *addressbook.Book // the members, at their current addresses
+	Self    int               // this node's index in Book
+	Handler Handler           // nil: the node's recorder
+	Server  Server
+}
+
+// node is a transport under test, with its handler and its log.
 type node struct {
 	*Transport
 	*recorder
+	cfg  setup
 	logs *observer.ObservedLogs
 	stop func() // stops the node and waits; may be called twice
 }
@@ -112,7 +125,7 @@ func newBook(members []member) *addressbook.Book {
 }
 
 // run starts a node with short pauses and a log that the test can read. The test's end stops it.
-func run(tb testing.TB, cfg Config) *node {
+func run(tb testing.TB, cfg setup) *node {
 	tb.Helper()
 	n := prepare(tb, cfg)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -130,7 +143,7 @@ func run(tb testing.TB, cfg Config) *node {
 }
 
 // prepare returns a node that is not running yet.
-func prepare(tb testing.TB, cfg Config) *node {
+func prepare(tb testing.TB, cfg setup) *node {
 	tb.Helper()
 	core, logs := observer.New(zapcore.DebugLevel)
 	r := newRecorder()
@@ -141,30 +154,46 @@ func prepare(tb testing.TB, cfg Config) *node {
 	if cfg.MaxBackoff == 0 {
 		cfg.MinBackoff, cfg.MaxBackoff = 5*time.Millisecond, 50*time.Millisecond
 	}
-	t, err := New(cfg)
+	cfg.Cluster = cmp.Or(cfg.Cluster, cfg.Book)
+	peers := membership.Founding(cfg.Book.Keys()).Members
+	var others []int
+	for i := range peers {
+		peers[i].Addr = cfg.Book.Members[i].Addr
+		if i != cfg.Self {
+			others = append(others, i)
+		}
+	}
+	if cfg.Holds == nil {
+		cfg.Holds = func() bool { return !cfg.Empty }
+	}
+	if cfg.Absent == nil {
+		cfg.Absent = func() []int { return others }
+	}
+	t, err := New(cfg.Config)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return &node{Transport: t, recorder: r, logs: logs}
+	t.SetRoster(Roster{Domain: cfg.Cluster.Domain(), Peers: peers, Members: len(peers), Handler: cfg.Handler, Server: cfg.Server})
+	return &node{Transport: t, recorder: r, cfg: cfg, logs: logs}
 }
 
 // newStar starts n nodes of which only member 0 can dial the others. So each pair connects once, and no message is lost
 // because two connections cross.
-func newStar(tb testing.TB, n int, change func(*Config)) []*node {
+func newStar(tb testing.TB, n int, change func(*setup)) []*node {
 	tb.Helper()
 	members, sockets := newMembers(tb, n)
 	members[0].addr = deadAddr(tb)
 	book := newBook(members)
 	nodes := make([]*node, n)
 	for i, m := range members {
-		cfg := Config{Book: book, Self: i, Key: m.key, Conn: sockets[i]}
+		cfg := setup{Book: book, Self: i, Config: Config{Key: m.key, Conn: sockets[i]}}
 		change(&cfg)
 		nodes[i] = run(tb, cfg)
 	}
 	return nodes
 }
 
-func asIs(*Config) {}
+func asIs(*setup) {}
 
 // deadAddr returns an address at which nobody answers.
 func deadAddr(tb testing.TB) string {
@@ -184,7 +213,7 @@ func newCluster(tb testing.TB, n int) ([]*node, []member) {
 	book := newBook(members)
 	nodes := make([]*node, n)
 	for i, m := range members {
-		nodes[i] = run(tb, Config{Book: book, Self: i, Key: m.key, Conn: sockets[i]})
+		nodes[i] = run(tb, setup{Book: book, Self: i, Config: Config{Key: m.key, Conn: sockets[i]}})
 	}
 	return nodes, members
 }

@@ -37,8 +37,9 @@ func FuzzPeer(f *testing.F) {
 	f.Add(append(bytes.Clone(message), message[:7]...), append(frameOf([]byte("more")), 0))
 	f.Add([]byte{0, 0, 0, 1, 0xff}, []byte{0, 0, 0, 9, 1})
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff}, []byte{0, 1, 0, 1})
-	n, members := besieged(f, Config{
-		Handler: mirror{}, Server: mirror{}, Penalty: 1, MaxPenalty: 1, HandshakeTimeout: patience, IdleTimeout: patience,
+	n, members := besieged(f, setup{
+		Handler: mirror{}, Server: mirror{},
+		Config: Config{Penalty: 1, MaxPenalty: 1, HandshakeTimeout: patience, IdleTimeout: patience},
 	})
 	socket, err := openSocket(f.Context(), "127.0.0.1:0")
 	if err != nil {

@@ -59,7 +59,7 @@ func endOf(t testing.TB, conn *quic.Conn) error {
 }
 
 // besieged starts member 0 of a book of two, whose other member the test plays.
-func besieged(t testing.TB, cfg Config) (*node, []member) {
+func besieged(t testing.TB, cfg setup) (*node, []member) {
 	t.Helper()
 	members, sockets := newMembers(t, 2)
 	sockets[1].Close()
@@ -88,7 +88,7 @@ func greeting(n *node, change func(*hello)) []byte {
 }
 
 func TestOwnKeyElsewhereIsRefused(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	conn, err := intrude(t, members[0].addr, members[0].key)
 	if err == nil {
 		err = endOf(t, conn)
@@ -135,7 +135,7 @@ func TestBadHelloEndsTheConnection(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, members := besieged(t, Config{HandshakeTimeout: patience / 100})
+			n, members := besieged(t, setup{Config: Config{HandshakeTimeout: patience / 100}})
 			conn, err := intrude(t, members[0].addr, members[1].key)
 			if err != nil {
 				t.Fatal(err)
@@ -150,7 +150,7 @@ func TestBadHelloEndsTheConnection(t *testing.T) {
 }
 
 func TestPeerThatMisbehavedIsKeptAway(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	for _, want := range []quic.ApplicationErrorCode{codeMalformed, codePenalty} {
 		conn, err := intrude(t, members[0].addr, members[1].key)
 		if err != nil {
@@ -164,7 +164,7 @@ func TestPeerThatMisbehavedIsKeptAway(t *testing.T) {
 }
 
 func TestPeerThatBreaksTheRulesIsKeptAway(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	breach := (&event.Message{Want: []event.ID{forbidden}}).Append(beginFrame(nil))
 	for _, want := range []quic.ApplicationErrorCode{codeMisbehaved, codePenalty} {
 		conn, err := intrude(t, members[0].addr, members[1].key)
@@ -183,7 +183,7 @@ func TestPeerThatBreaksTheRulesIsKeptAway(t *testing.T) {
 }
 
 func TestPeerThatComesAgainAndAgainIsKeptAway(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	for i := range arrivalBurst * 2 {
 		conn, err := intrude(t, members[0].addr, members[1].key)
 		if err != nil {
@@ -209,7 +209,7 @@ func TestPeerThatComesAgainAndAgainIsKeptAway(t *testing.T) {
 }
 
 func TestNewInstanceReplacesAConnectionThatStillLives(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	conn, err := intrude(t, members[0].addr, members[1].key)
 	if err != nil {
 		t.Fatal(err)
@@ -232,7 +232,7 @@ func TestNewInstanceReplacesAConnectionThatStillLives(t *testing.T) {
 }
 
 func TestOnlyStreamsForMessagesAndRequestsAreAllowed(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	conn, err := intrude(t, members[0].addr, members[1].key)
 	if err != nil {
 		t.Fatal(err)
@@ -255,7 +255,7 @@ func TestOnlyStreamsForMessagesAndRequestsAreAllowed(t *testing.T) {
 }
 
 func TestEndOfStreamEndsTheConnection(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	conn, err := intrude(t, members[0].addr, members[1].key)
 	if err != nil {
 		t.Fatal(err)

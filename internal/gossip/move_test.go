@@ -29,9 +29,9 @@ func TestAClusterIsKnownByItsFoundingBook(t *testing.T) {
 	book := newBook(members)
 	founding := at(book, 0, "founder:1")
 	nodes := []*node{
-		run(t, Config{Cluster: founding, Book: book, Self: 0, Key: members[0].key, Conn: sockets[0]}),
-		run(t, Config{Cluster: founding, Book: at(book, 0, deadAddr(t)), Self: 1, Key: members[1].key, Conn: sockets[1]}),
-		run(t, Config{Book: book, Self: 2, Key: members[2].key, Conn: sockets[2]}),
+		run(t, setup{Book: book, Self: 0, Config: Config{Cluster: founding, Key: members[0].key, Conn: sockets[0]}}),
+		run(t, setup{Book: at(book, 0, deadAddr(t)), Self: 1, Config: Config{Cluster: founding, Key: members[1].key, Conn: sockets[1]}}),
+		run(t, setup{Book: book, Self: 2, Config: Config{Key: members[2].key, Conn: sockets[2]}}),
 	}
 	sent := &event.Message{Events: []*event.Event{newEvent(t, founding, 1)}}
 	if got := exchange(t, nodes[0], nodes[1], sent); got.Events[0].ID() != sent.Events[0].ID() {
@@ -47,39 +47,19 @@ func TestAClusterIsKnownByItsFoundingBook(t *testing.T) {
 	}
 }
 
-func TestTheFoundingBookHasTheSameMembers(t *testing.T) {
-	members, sockets := newMembers(t, 3)
-	for _, s := range sockets {
-		defer s.Close()
-	}
-	cfg := Config{Book: newBook(members), Key: members[0].key, Handler: newRecorder(), Listen: "127.0.0.1:0"}
-	for name, cluster := range map[string]*addressbook.Book{
-		"one less":         newBook(members[:2]),
-		"in another order": newBook([]member{members[0], members[2], members[1]}),
-		"another key":      newBook([]member{members[0], members[1], {newKey(t), members[2].addr}}),
-	} {
-		cfg.Cluster = cluster
-		if err := cfg.Validate(); err == nil {
-			t.Errorf("%s: accepted", name)
-		}
-	}
-	cfg.Cluster = at(cfg.Book, 1, "elsewhere:1")
-	if err := cfg.Validate(); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestAMovedPeerIsDialledAtOnce: after a minute of failed attempts, and during one.
 func TestAMovedPeerIsDialledAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
 		book := newBook(members)
 		lost := at(book, 1, "10.0.0.99:19793")
-		n := run(t, Config{
-			Cluster: book, Book: lost, Key: members[0].key, Conn: w.socket(t, members[0].addr), MaxBackoff: 5 * time.Second,
+		n := run(t, setup{
+			Book:   lost,
+			Config: Config{Cluster: book, Key: members[0].key, Conn: w.socket(t, members[0].addr), MaxBackoff: 5 * time.Second},
 		})
-		run(t, Config{ // it cannot find the other
-			Cluster: book, Book: at(book, 0, "10.0.0.98:19793"), Self: 1, Key: members[1].key, Conn: w.socket(t, members[1].addr),
+		run(t, setup{ // it cannot find the other
+			Book: at(book, 0, "10.0.0.98:19793"), Self: 1,
+			Config: Config{Cluster: book, Key: members[1].key, Conn: w.socket(t, members[1].addr)},
 		})
 		time.Sleep(time.Minute)
 		if got := n.Peers()[0]; got.Connected || got.Addr != "10.0.0.99:19793" {
@@ -126,9 +106,9 @@ func TestAMoveKeepsConnections(t *testing.T) {
 
 		w.kill(nodes[1])
 		nodes[0].awaitDisconnected(t, 1)
-		again := run(t, Config{ // it cannot find the others
-			Cluster: old, Book: at(at(old, 0, "10.0.0.98:19793"), 2, "10.0.0.99:19793"), Self: 1, Key: members[1].key,
-			Conn: w.socket(t, "10.0.0.7:19793"),
+		again := run(t, setup{ // it cannot find the others
+			Book: at(at(old, 0, "10.0.0.98:19793"), 2, "10.0.0.99:19793"), Self: 1,
+			Config: Config{Cluster: old, Key: members[1].key, Conn: w.socket(t, "10.0.0.7:19793")},
 		})
 		again.awaitConnected(t, 0)
 		exchange(t, again, nodes[0], &event.Message{})
@@ -196,10 +176,10 @@ func TestNamesAreLookedUpAtEachAttempt(t *testing.T) {
 	}
 	members[1].addr = "member.test:" + port
 	book := newBook(members)
-	n := run(t, Config{Book: book, Key: members[0].key, Conn: sockets[0], HandshakeTimeout: patience / 100})
+	n := run(t, setup{Book: book, Config: Config{Key: members[0].key, Conn: sockets[0], HandshakeTimeout: patience / 100}})
 	defer n.stop()
 	n.awaitLog(t, "peer cannot be reached")
 	there.Store(true)
-	defer run(t, Config{Cluster: book, Book: at(book, 0, deadAddr(t)), Self: 1, Key: members[1].key, Conn: sockets[1]}).stop()
+	defer run(t, setup{Book: at(book, 0, deadAddr(t)), Self: 1, Config: Config{Cluster: book, Key: members[1].key, Conn: sockets[1]}}).stop()
 	n.awaitConnected(t, 1)
 }

@@ -175,17 +175,18 @@ func TestConfigIsChecked(t *testing.T) {
 	for _, s := range sockets {
 		defer s.Close()
 	}
-	good := Config{Book: newBook(members), Self: 1, Key: members[1].key, Handler: newRecorder(), Listen: "127.0.0.1:0"}
+	good := Config{
+		Cluster: newBook(members), Key: members[1].key, Listen: "127.0.0.1:0",
+		Holds: func() bool { return true }, Absent: func() []int { return nil },
+	}
 	if err := good.Validate(); err != nil {
 		t.Fatal(err)
 	}
 	for name, change := range map[string]func(*Config){
-		"no book":             func(c *Config) { c.Book = nil },
+		"no book":             func(c *Config) { c.Cluster = nil },
 		"no key":              func(c *Config) { c.Key = nil },
-		"no handler":          func(c *Config) { c.Handler = nil },
-		"not a member":        func(c *Config) { c.Self = 2 },
-		"another's key":       func(c *Config) { c.Self = 0 },
-		"nowhere to listen":   func(c *Config) { c.Listen = "" },
+		"no Holds":            func(c *Config) { c.Holds = nil },
+		"no Absent":           func(c *Config) { c.Absent = nil },
 		"two sockets":         func(c *Config) { c.Conn = sockets[0] },
 		"queue too small":     func(c *Config) { c.QueueBytes = event.MaxMessage - 1 },
 		"backoff upside down": func(c *Config) { c.MinBackoff, c.MaxBackoff = 2, 1 },

@@ -64,7 +64,7 @@ func enterAs(t *testing.T, n *node, members []member, instance uint64, protocols
 }
 
 func TestAnOldProgramIsLetInUntilTheRise(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	conn := enterAs(t, n, members, 1, protocol2)
 	if got := n.Peers()[0].Protocol; got != 2 {
 		t.Errorf("protocol %d is spoken", got)
@@ -95,7 +95,7 @@ func TestAnOldProgramIsLetInUntilTheRise(t *testing.T) {
 
 // TestAnOldProgramIsDialledUntilTheRise: afterwards the node logs why it does not connect any more.
 func TestAnOldProgramIsDialledUntilTheRise(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	listener := listenAs(t, members[1].addr, members[1].key, protocol2)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -128,10 +128,7 @@ func TestAnOldProgramIsDialledUntilTheRise(t *testing.T) {
 func TestARiseBeforeTheStartCounts(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	sockets[1].Close()
-	transport, err := New(Config{Book: newBook(members), Key: members[0].key, Conn: sockets[0], Handler: newRecorder()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	transport := prepare(t, setup{Book: newBook(members), Config: Config{Key: members[0].key, Conn: sockets[0]}})
 	transport.Raise()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)

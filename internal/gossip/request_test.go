@@ -24,7 +24,7 @@ func (f serverFunc) Serve(ctx context.Context, peer int, request []byte, answer 
 }
 
 // serves returns a change of the configuration that makes f every node's server.
-func serves(f serverFunc) func(*Config) { return func(cfg *Config) { cfg.Server = f } }
+func serves(f serverFunc) func(*setup) { return func(cfg *setup) { cfg.Server = f } }
 
 // endless writes until a write fails.
 func endless(_ context.Context, _ int, _ []byte, answer io.Writer) error {
@@ -42,7 +42,7 @@ func silent(ctx context.Context, _ int, _ []byte, _ io.Writer) error {
 }
 
 // pair starts two nodes, of which member 0 dials, and waits until they are connected.
-func pair(t *testing.T, change func(*Config)) []*node {
+func pair(t *testing.T, change func(*setup)) []*node {
 	t.Helper()
 	nodes := newStar(t, 2, change)
 	nodes[0].awaitConnected(t, 1)
@@ -114,7 +114,7 @@ func TestRefusalTellsWhy(t *testing.T) {
 		}), long[:maxRefusal]},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nodes := pair(t, func(cfg *Config) { cfg.Server = test.server })
+			nodes := pair(t, func(cfg *setup) { cfg.Server = test.server })
 			for range 3 * peerRequests {
 				_, err := nodes[0].Request(t.Context(), 1, []byte("?"))
 				var refused *RefusedError
@@ -146,7 +146,7 @@ func TestAnswerThatFailsMidwayDoesNotLookWhole(t *testing.T) {
 }
 
 func TestNobodyToAsk(t *testing.T) {
-	n, _ := besieged(t, Config{})
+	n, _ := besieged(t, setup{})
 	for _, peer := range []int{-1, 0, 1, 2} {
 		if _, err := n.Request(t.Context(), peer, []byte("?")); !errors.Is(err, ErrNotConnected) {
 			t.Errorf("peer %d: %v", peer, err)
@@ -254,7 +254,7 @@ func TestServerIsDoneBeforeDisconnected(t *testing.T) {
 
 func TestFewRequestsAreUnderWayAtATime(t *testing.T) {
 	release := make(chan struct{})
-	nodes := newStar(t, 4, func(cfg *Config) {
+	nodes := newStar(t, 4, func(cfg *setup) {
 		cfg.Server = serverFunc(func(ctx context.Context, _ int, _ []byte, _ io.Writer) error {
 			select {
 			case <-release:
@@ -306,7 +306,7 @@ func TestFewRequestsAreUnderWayAtATime(t *testing.T) {
 }
 
 func TestPeerOfAnotherProtocolIsNamedSo(t *testing.T) {
-	n, members := besieged(t, Config{})
+	n, members := besieged(t, setup{})
 	cert, err := tlsutil.Certificate(members[1].key, "of old")
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ func TestConnectionsOutliveARoster(t *testing.T) {
 		n.next(t, func(c call) bool { return c.kind == "connected" })
 	}
 	nodes[1].awaitConnected(t, 0)
-	r, next := n.view.Load().roster, &node{Transport: n.Transport, recorder: newRecorder(), logs: n.logs}
+	r, next := n.view.Load().roster, &node{Transport: n.Transport, recorder: newRecorder(), cfg: n.cfg, logs: n.logs}
 	r.Peers, r.Members, r.Handler = []membership.Member{r.Peers[3], r.Peers[0], r.Peers[1]}, 2, next.recorder
 	n.SetRoster(r)
 	nodes[1].Send(0, &event.Message{Answer: true})

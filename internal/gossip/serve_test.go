@@ -26,7 +26,7 @@ func TestAnswersKeepToTheRateAndMessagesPassThem(t *testing.T) {
 			_, err := answer.Write(make([]byte, size))
 			return err
 		})
-		nodes := []*node{w.start(t, members, 0), w.startWith(t, members, 1, Config{Server: server, ServeRate: rate})}
+		nodes := []*node{w.start(t, members, 0), w.startWith(t, members, 1, setup{Server: server, Config: Config{ServeRate: rate}})}
 		nodes[0].awaitConnected(t, 1)
 		nodes[1].awaitConnected(t, 0)
 		time.Sleep(time.Minute)
@@ -70,7 +70,7 @@ func TestAnswersKeepToTheRateAndMessagesPassThem(t *testing.T) {
 func TestUnreadAnswersDoNotStopMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(50*time.Millisecond), simulatedMembers(t, 2)
-		cfg := Config{Server: serverFunc(endless), ServeRate: 1 << 30, StallTimeout: time.Hour}
+		cfg := setup{Server: serverFunc(endless), Config: Config{ServeRate: 1 << 30, StallTimeout: time.Hour}}
 		nodes := []*node{w.startWith(t, members, 0, cfg), w.startWith(t, members, 1, cfg)}
 		time.Sleep(time.Minute)
 		const grown = 5 << 20 // so much must be read fast until the windows are at their largest
@@ -110,7 +110,7 @@ func TestRequesterThatNeverReadsIsGivenUp(t *testing.T) {
 			ended <- err
 			return err
 		})
-		nodes := []*node{w.start(t, members, 0), w.startWith(t, members, 1, Config{Server: server})}
+		nodes := []*node{w.start(t, members, 0), w.startWith(t, members, 1, setup{Server: server})}
 		nodes[0].awaitConnected(t, 1)
 		nodes[1].awaitConnected(t, 0)
 		start := time.Now()
@@ -168,7 +168,7 @@ func TestMalformedRequestEndsTheConnection(t *testing.T) {
 		"with more":    {0, 0, 0, 1, 1, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, members := besieged(t, Config{Server: serverFunc(silent)})
+			n, members := besieged(t, setup{Server: serverFunc(silent)})
 			conn, _ := enter(t, n, members)
 			if err := say(t, conn, request).Close(); err != nil {
 				t.Fatal(err)
@@ -186,7 +186,7 @@ func TestMalformedRequestEndsTheConnection(t *testing.T) {
 }
 
 func TestRequestThatNeverComesIsGivenUp(t *testing.T) {
-	n, members := besieged(t, Config{Server: serverFunc(silent), HandshakeTimeout: patience / 100})
+	n, members := besieged(t, setup{Server: serverFunc(silent), Config: Config{HandshakeTimeout: patience / 100}})
 	conn, messages := enter(t, n, members)
 	for range 2 * peerRequests { // the streams are given back
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -212,7 +212,7 @@ func TestResetRequestsDoNotPileUp(t *testing.T) {
 		t.Skip("left to make test-system")
 	}
 	var now, most atomic.Int64
-	n, members := besieged(t, Config{Server: serverFunc(func(ctx context.Context, _ int, _ []byte, _ io.Writer) error {
+	n, members := besieged(t, setup{Server: serverFunc(func(ctx context.Context, _ int, _ []byte, _ io.Writer) error {
 		for busy := now.Add(1); ; {
 			if seen := most.Load(); busy <= seen || most.CompareAndSwap(seen, busy) {
 				break
@@ -255,7 +255,7 @@ func TestMalformedAnswerEndsTheConnection(t *testing.T) {
 		"endless refusal": append([]byte{statusRefused}, make([]byte, maxRefusal+1)...),
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, members := besieged(t, Config{})
+			n, members := besieged(t, setup{})
 			conn, _ := enter(t, n, members)
 			go func() {
 				stream, err := conn.AcceptStream(context.Background())

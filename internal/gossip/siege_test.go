@@ -18,9 +18,9 @@ import (
 // The tests in this file play strangers without a key who can reach the port, while two nodes are connected.
 
 // newSiege starts the two nodes and waits for their connection.
-func newSiege(t *testing.T, cfg Config) []*node {
+func newSiege(t *testing.T, cfg setup) []*node {
 	t.Helper()
-	nodes := newStar(t, 2, func(c *Config) { c.HandshakeTimeout = cfg.HandshakeTimeout })
+	nodes := newStar(t, 2, func(c *setup) { c.HandshakeTimeout = cfg.HandshakeTimeout })
 	exchange(t, nodes[0], nodes[1], &event.Message{})
 	return nodes
 }
@@ -48,7 +48,7 @@ func port(t *testing.T, nodes []*node) *net.UDPAddr {
 }
 
 func TestGarbageAtThePortCostsNoConnection(t *testing.T) {
-	nodes := newSiege(t, Config{})
+	nodes := newSiege(t, setup{})
 	conn, err := net.DialUDP("udp", nil, port(t, nodes))
 	if err != nil {
 		t.Fatal(err)
@@ -79,7 +79,7 @@ func TestGarbageAtThePortCostsNoConnection(t *testing.T) {
 }
 
 func TestStrangersAreTurnedAwayAndCounted(t *testing.T) {
-	nodes := newSiege(t, Config{})
+	nodes := newSiege(t, setup{})
 	const many = 50
 	for range many {
 		if conn, err := intrude(t, port(t, nodes).String(), newKey(t)); err == nil {
@@ -114,7 +114,7 @@ func (c *mutedConn) SetReadDeadline(time.Time) error {
 // TestHalfOpenHandshakesAreBounded: from half of the limit on, a new connection must prove its address, which a client that receives
 // nothing cannot do. The capacity is free again when the attempts have timed out.
 func TestHalfOpenHandshakesAreBounded(t *testing.T) {
-	nodes := newSiege(t, Config{HandshakeTimeout: time.Second})
+	nodes := newSiege(t, setup{Config: Config{HandshakeTimeout: time.Second}})
 	cert, err := tlsutil.Certificate(newKey(t), "intruder")
 	if err != nil {
 		t.Fatal(err)

@@ -68,7 +68,7 @@ func again(t *testing.T, old *node, members []member) *node {
 	t.Helper()
 	old.stop()
 	self := old.cfg.Self
-	return run(t, Config{Book: old.cfg.Book, Self: self, Key: members[self].key, Listen: members[self].addr})
+	return run(t, setup{Book: old.cfg.Book, Self: self, Config: Config{Key: members[self].key, Listen: members[self].addr}})
 }
 
 // TestAMemberComesBackThroughAThrong: strangers have used up the general allowance of both nodes.
@@ -117,7 +117,7 @@ func TestRoomIsKeptWhereAMemberWasLast(t *testing.T) {
 	nodes[1].spend()
 	whence := nodes[0].quic.Conn.LocalAddr().String()
 	nodes[0].stop()
-	n := run(t, Config{Book: nodes[0].cfg.Book, Key: nodes[0].cfg.Key, Listen: whence})
+	n := run(t, setup{Book: nodes[0].cfg.Book, Config: Config{Key: nodes[0].cfg.Key, Listen: whence}})
 	exchange(t, n, nodes[1], &event.Message{})
 	if s := nodes[1].Stats(); s.Reserved == 0 {
 		t.Errorf("%+v", s)

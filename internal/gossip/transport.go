@@ -102,13 +102,6 @@ func New(cfg Config) (*Transport, error) {
 	}
 	t.home.Store(&membership.Member{})
 	t.view.Store(&View{})
-	if cfg.Book != nil {
-		peers := membership.Founding(cfg.Book.Keys()).Members
-		for i := range peers {
-			peers[i].Addr = cfg.Book.Members[i].Addr
-		}
-		t.SetRoster(Roster{Domain: t.book, Peers: peers, Members: len(peers), Handler: cfg.Handler, Server: cfg.Server})
-	}
 	return t, nil
 }
 

@@ -61,7 +61,7 @@ func TestLargeMessageArrives(t *testing.T) {
 func TestNothingIsSentToWhomThereIsNot(t *testing.T) {
 	members, sockets := newMembers(t, 2)
 	sockets[1].Close()
-	n := run(t, Config{Book: newBook(members), Self: 0, Key: members[0].key, Conn: sockets[0]})
+	n := run(t, setup{Book: newBook(members), Self: 0, Config: Config{Key: members[0].key, Conn: sockets[0]}})
 	for _, to := range []int{-1, 0, 1, 2} {
 		if n.Send(to, &event.Message{}) {
 			t.Errorf("a message to %d is said to be on its way", to)
@@ -76,7 +76,7 @@ func TestOnlyOneOfTwoNeedsToBeReachable(t *testing.T) {
 		book := newBook(members)
 		var nodes []*node
 		for i, m := range members {
-			nodes = append(nodes, run(t, Config{Book: book, Self: i, Key: m.key, Conn: sockets[i]}))
+			nodes = append(nodes, run(t, setup{Book: book, Self: i, Config: Config{Key: m.key, Conn: sockets[i]}}))
 		}
 		exchange(t, nodes[0], nodes[1], &event.Message{})
 		exchange(t, nodes[1], nodes[0], &event.Message{})
@@ -91,8 +91,8 @@ func TestOtherAddressBookIsRefusedAndLoggedOnBothSides(t *testing.T) {
 	book, other := newBook(members), newBook(members)
 	other.Members[0].Addr = "localhost" + other.Members[0].Addr[len("127.0.0.1"):]
 	nodes := []*node{
-		run(t, Config{Book: book, Self: 0, Key: members[0].key, Conn: sockets[0]}),
-		run(t, Config{Book: other, Self: 1, Key: members[1].key, Conn: sockets[1]}),
+		run(t, setup{Book: book, Self: 0, Config: Config{Key: members[0].key, Conn: sockets[0]}}),
+		run(t, setup{Book: other, Self: 1, Config: Config{Key: members[1].key, Conn: sockets[1]}}),
 	}
 	for i, n := range nodes {
 		got := fields(n.awaitLog(t, "peer has another address book"))
@@ -115,8 +115,8 @@ func TestRefusalReachesTheLogOfBothSidesOfOneConnection(t *testing.T) {
 	book := newBook(members)
 	members[0].addr = deadAddr(t) // member 1 dials nobody
 	nodes := []*node{
-		run(t, Config{Book: book, Self: 0, Key: members[0].key, Conn: sockets[0]}),
-		run(t, Config{Book: newBook(members), Self: 1, Key: members[1].key, Conn: sockets[1]}),
+		run(t, setup{Book: book, Self: 0, Config: Config{Key: members[0].key, Conn: sockets[0]}}),
+		run(t, setup{Book: newBook(members), Self: 1, Config: Config{Key: members[1].key, Conn: sockets[1]}}),
 	}
 	for _, n := range nodes {
 		n.awaitLog(t, "peer has another address book")
@@ -129,8 +129,8 @@ func TestUnknownKeyIsRefusedAndLoggedOnBothSides(t *testing.T) {
 	stranger := member{newKey(t), members[1].addr}
 	strangeBook := newBook([]member{members[0], stranger})
 	nodes := []*node{
-		run(t, Config{Book: book, Self: 0, Key: members[0].key, Conn: sockets[0]}),
-		run(t, Config{Book: strangeBook, Self: 1, Key: stranger.key, Conn: sockets[1]}),
+		run(t, setup{Book: book, Self: 0, Config: Config{Key: members[0].key, Conn: sockets[0]}}),
+		run(t, setup{Book: strangeBook, Self: 1, Config: Config{Key: stranger.key, Conn: sockets[1]}}),
 	}
 	hash, strangeHash := book.Hash(), strangeBook.Hash()
 
@@ -158,8 +158,9 @@ func TestRestartedPeerIsBackAtOnce(t *testing.T) {
 		exchange(t, nodes[0], nodes[1], &event.Message{})
 		nodes[restarted].stop()
 		survivor.awaitDisconnected(t, restarted)
-		again := run(t, Config{
-			Book: survivor.cfg.Book, Self: restarted, Key: members[restarted].key, Listen: members[restarted].addr,
+		again := run(t, setup{
+			Book: survivor.cfg.Book, Self: restarted,
+			Config: Config{Key: members[restarted].key, Listen: members[restarted].addr},
 		})
 		exchange(t, again, survivor, &event.Message{})
 		exchange(t, survivor, again, &event.Message{})
@@ -190,7 +191,7 @@ func TestMisbehavingPeerIsCutWhileOthersGoOn(t *testing.T) {
 
 func TestOverflowDropsTheQueueAndCounts(t *testing.T) {
 	block := make(chan struct{})
-	nodes := newStar(t, 2, func(c *Config) {
+	nodes := newStar(t, 2, func(c *setup) {
 		c.QueueMessages, c.IdleTimeout = 8, time.Minute
 		if c.Self == 1 {
 			c.Handler = deaf(block)
@@ -236,12 +237,7 @@ func TestStatusTellsOfTheConnection(t *testing.T) {
 func TestAddressInUseEndsRun(t *testing.T) {
 	members, sockets := newMembers(t, 1)
 	defer sockets[0].Close()
-	transport, err := New(Config{
-		Book: newBook(members), Self: 0, Key: members[0].key, Listen: members[0].addr, Handler: newRecorder(),
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	transport := prepare(t, setup{Book: newBook(members), Config: Config{Key: members[0].key, Listen: members[0].addr}})
 	if err := transport.Run(t.Context()); err == nil {
 		t.Error("run without a socket")
 	}

@@ -19,7 +19,7 @@ func (t tunnel) WriteTo(p []byte, addr net.Addr) (int, error) {
 }
 
 func TestPeersBehindATunnel(t *testing.T) {
-	nodes := newStar(t, 2, func(c *Config) { c.Conn = tunnel{c.Conn} })
+	nodes := newStar(t, 2, func(c *setup) { c.Conn = tunnel{c.Conn} })
 	nodes[0].awaitConnected(t, 1)
 	nodes[1].awaitConnected(t, 0)
 	want := make([]event.ID, 3000)

@@ -113,11 +113,11 @@ func simulatedMembers(t *testing.T, n int) []member {
 // start starts a member with the timeouts of a real deployment.
 func (w *world) start(t *testing.T, members []member, self int) *node {
 	t.Helper()
-	return w.startWith(t, members, self, Config{})
+	return w.startWith(t, members, self, setup{})
 }
 
 // startWith starts a member with the given configuration.
-func (w *world) startWith(t *testing.T, members []member, self int, cfg Config) *node {
+func (w *world) startWith(t *testing.T, members []member, self int, cfg setup) *node {
 	t.Helper()
 	cfg.Book, cfg.Self, cfg.Key = newBook(members), self, members[self].key
 	cfg.Conn = w.socket(t, members[self].addr)
@@ -287,7 +287,7 @@ func TestPenaltyGrowsAndIsForgotten(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		w, members := newWorld(time.Millisecond), simulatedMembers(t, 2)
-		cfg := Config{Penalty: 2 * time.Second, MaxPenalty: 12 * time.Second}
+		cfg := setup{Config: Config{Penalty: 2 * time.Second, MaxPenalty: 12 * time.Second}}
 		nodes := []*node{w.startWith(t, members, 0, cfg), w.start(t, members, 1)}
 		for _, step := range []struct{ behaves, penalty time.Duration }{
 			{time.Second, 2 * time.Second},
