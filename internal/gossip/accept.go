@@ -36,8 +36,8 @@ func (t *Transport) accept(ctx context.Context, listener *quic.Listener) error {
 // handleIncoming exchanges hellos on a connection that a peer opened, and passes the resulting link to peer.offer, which keeps or
 // closes it.
 func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
-	p, err := t.identify(conn.ConnectionState().TLS)
-	if err != nil { // the list of allowed peers has changed since the handshake
+	p := t.identify(conn.ConnectionState().TLS)
+	if p == nil { // the list of allowed peers has changed since the handshake
 		_ = conn.CloseWithError(codeRefused, "unknown key")
 		return
 	}

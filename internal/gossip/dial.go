@@ -51,7 +51,7 @@ func (p *peer) await(ctx context.Context, pause time.Duration, b *pace.Backoff) 
 			b.Reset()
 			timer.Reset(p.blockedFor())
 		case <-timer.C:
-			if !p.connected() && p.addr() != "" {
+			if p.latestLink() == nil && p.addr() != "" {
 				return true
 			}
 		}
@@ -86,7 +86,7 @@ func (p *peer) connect(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)
 	}
-	if p.connected() { // the peer's own connection came first, and the peer does not know of this one yet
+	if p.latestLink() != nil { // the peer's own connection came first, and the peer does not know of this one yet
 		return conn.CloseWithError(codeReplaced, "another connection is in use")
 	}
 	l, err := p.sendHello(conn)

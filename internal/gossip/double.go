@@ -65,9 +65,6 @@ func (d *doubles) recordReport(member int) (told int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := time.Now()
-	if d.reported == nil {
-		d.reported = map[int]time.Time{}
-	}
 	d.reported[member] = now
 	for _, when := range d.reported {
 		if now.Sub(when) < 2*doubleCheck {

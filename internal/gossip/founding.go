@@ -188,9 +188,6 @@ type bookAnswer struct {
 func (f *bookAnswers) add(member int, w bookAnswer) (holders int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.answers == nil {
-		f.answers = map[int]bookAnswer{}
-	}
 	f.answers[member] = w
 	for _, other := range f.answers {
 		if other.hasEvents && other.book == w.book {

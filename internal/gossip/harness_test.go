@@ -252,10 +252,7 @@ func (n *node) awaitMessage(tb testing.TB, peer int) *event.Message {
 // babble writes raw bytes to a peer on the node's current connection.
 func (n *node) babble(tb testing.TB, peer int, b []byte) {
 	tb.Helper()
-	p := n.peers()[peer]
-	p.mu.Lock()
-	l := p.link
-	p.mu.Unlock()
+	l := n.peers()[peer].latestLink()
 	if l == nil {
 		tb.Fatalf("member %d is not connected to %d", n.cfg.Self, peer)
 	}

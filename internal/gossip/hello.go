@@ -36,15 +36,15 @@ func (h *hello) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(dst, h.generation)
 }
 
-// decodeHello decodes a hello. If the version differs, only the version is set.
+// decodeHello decodes a hello. If the version differs, only the version is set. Errors wrap errHello.
 func decodeHello(b []byte) (hello, error) {
 	switch {
 	case len(b) == 0:
-		return hello{}, errors.New("empty hello")
+		return hello{}, fmt.Errorf("%w: empty hello", errHello)
 	case b[0] != Version:
 		return hello{version: b[0]}, nil
 	case len(b) != helloSize:
-		return hello{}, fmt.Errorf("hello of %d bytes", len(b))
+		return hello{}, fmt.Errorf("%w: hello of %d bytes", errHello, len(b))
 	}
 	return hello{
 		version:    b[0],
@@ -131,9 +131,5 @@ func readHello(r io.Reader) (hello, error) {
 	if err != nil {
 		return hello{}, err
 	}
-	h, err := decodeHello(b)
-	if err != nil {
-		return hello{}, fmt.Errorf("%w: %w", errHello, err)
-	}
-	return h, nil
+	return decodeHello(b)
 }

@@ -137,11 +137,11 @@ func (p *peer) adopt(l *link) (old *link, no *refusal) {
 	return old, nil
 }
 
-// connected reports whether there is a link.
-func (p *peer) connected() bool {
+// latestLink returns the peer's link, even if it is not in use yet, or nil.
+func (p *peer) latestLink() *link {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.link != nil
+	return p.link
 }
 
 // currentLink returns the link in use, or the one about to replace it. It returns nil if no link is in use.

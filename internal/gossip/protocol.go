@@ -45,10 +45,7 @@ var outdated = &refusal{codeRefused, "the cluster needs a newer program"}
 
 // closeIfTooOld ends the peer's connection if the peer's release does not support the cluster's machine level.
 func (p *peer) closeIfTooOld() {
-	p.mu.Lock()
-	l := p.link
-	p.mu.Unlock()
-	if l != nil && p.t.isTooOld(l) {
+	if l := p.latestLink(); l != nil && p.t.isTooOld(l) {
 		p.notices.differs.warn(p.log(), tooOld, zap.Stringer("remote_addr", l.conn.RemoteAddr()))
 		l.close(outdated.code, outdated.reason)
 	}

@@ -67,15 +67,11 @@ func (t *Transport) describe(who tlsutil.Peer, remote net.Addr) []zap.Field {
 	}
 }
 
-// identify returns the member whose key the other side has proved.
-func (t *Transport) identify(state tls.ConnectionState) (*peer, error) {
+// identify returns the member whose key the other side has proved, or nil.
+func (t *Transport) identify(state tls.ConnectionState) *peer {
 	who, err := tlsutil.Proven(state)
 	if err != nil {
-		return nil, err
+		return nil
 	}
-	p := t.view.Load().find(who.Key)
-	if p == nil {
-		return nil, errRefused
-	}
-	return p, nil
+	return t.view.Load().find(who.Key)
 }

@@ -94,6 +94,8 @@ func New(cfg Config) (*Transport, error) {
 	t.serving = make(chan struct{}, moreRequests)
 	t.pacer.rate, t.pacer.start = t.cfg.ServeRate, t.created
 	t.entrance.init()
+	t.doubles.reported = map[int]time.Time{}
+	t.bookAnswers.answers = map[int]bookAnswer{}
 	t.bookHex = hex.EncodeToString(t.book[:])
 	// The certificate's name has the book's hash, so that a peer that refuses the key can log it.
 	var err error
