@@ -52,14 +52,14 @@ func tomlKey(name string) string {
 
 // Add adds users to the file, which it creates if necessary, and keeps everything else. The change is atomic.
 func Add(path string, added ...Credential) error {
-	data, mode, err := readForAdd(path, added...)
+	data, err := readForAdd(path, added...)
 	if err != nil {
 		return err
 	}
 	if n := len(data); n > 0 && data[n-1] != '\n' {
 		data = append(data, '\n')
 	}
-	return replace(path, appendRecords(data, added), mode)
+	return replace(path, appendRecords(data, added))
 }
 
 // appendRecords puts an empty line before each record, unless it begins the file.
@@ -75,51 +75,51 @@ func appendRecords(data []byte, added []Credential) []byte {
 
 // MayAdd returns the error that Add would return for this name and the file's current content, without changing the file.
 func MayAdd(path, name string) error {
-	_, _, err := readForAdd(path, Credential{Name: name})
+	_, err := readForAdd(path, Credential{Name: name})
 	return err
 }
 
-func readForAdd(path string, added ...Credential) (data []byte, mode fs.FileMode, err error) {
-	if data, mode, err = readForEdit(path); err != nil {
-		return nil, 0, err
+func readForAdd(path string, added ...Credential) ([]byte, error) {
+	data, err := readForEdit(path)
+	if err != nil {
+		return nil, err
 	}
 	before, err := parseAccounts(path, data)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	for _, c := range added {
 		if before.hashes[Normal(c.Name)] != nil {
-			return nil, 0, fmt.Errorf("%s: user %q %w", path, c.Name, ErrExists)
+			return nil, fmt.Errorf("%s: user %q %w", path, c.Name, ErrExists)
 		}
 	}
-	return data, mode, nil
+	return data, nil
 }
 
 // Replace overwrites the file, so that it contains only the given users.
 func Replace(path string, added ...Credential) error {
-	_, mode, err := readForEdit(path)
-	if err != nil {
+	if _, err := readForEdit(path); err != nil {
 		return err
 	}
-	return replace(path, appendRecords(nil, added), mode)
+	return replace(path, appendRecords(nil, added))
 }
 
-func readForEdit(path string) (data []byte, mode fs.FileMode, err error) {
-	info, err := os.Stat(path)
+func readForEdit(path string) (data []byte, err error) {
+	_, err = os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, newFileMode, nil
+		return nil, nil
 	}
 	if err == nil {
 		data, err = files.UsersLimit.Read(path)
 	}
 	if err != nil {
-		return nil, 0, fmt.Errorf("read users: %w", err)
+		return nil, fmt.Errorf("read users: %w", err)
 	}
-	return data, info.Mode().Perm(), nil
+	return data, nil
 }
 
 // replace writes new content, after checking that it parses: in TOML an appended user table cannot follow `users = { … }`, for example.
-func replace(path string, data []byte, mode fs.FileMode) error {
+func replace(path string, data []byte) error {
 	if err := files.UsersLimit.Check(path, int64(len(data))); err != nil {
 		return fmt.Errorf("with the new record: %w", err)
 	}
@@ -127,7 +127,7 @@ func replace(path string, data []byte, mode fs.FileMode) error {
 		return fmt.Errorf("with the new record the file would not parse: %w", err)
 	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return files.Write(files.File{Path: path, Data: data, Mode: mode})
+		return files.Write(files.File{Path: path, Data: data, Mode: newFileMode})
 	}
 	return files.Overwrite(path, data)
 }
@@ -186,7 +186,7 @@ func SetHash(path, name, text string) error {
 // rewrite applies change to the lines of a user's record. The function effect makes the same change to the parsed accounts. As a check,
 // rewrite writes the file only if the changed text parses to those accounts.
 func rewrite(path, name string, change func(*document, lines), effect func(*accounts)) error {
-	data, mode, err := readForEdit(path)
+	data, err := readForEdit(path)
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,7 @@ func rewrite(path, name string, change func(*document, lines), effect func(*acco
 	if got, err := parseAccounts(path, data); err != nil || !got.equal(want) {
 		return fmt.Errorf("%s: user %q: %w", path, name, ErrSpelling)
 	}
-	return replace(path, data, mode)
+	return replace(path, data)
 }
 
 // equal reports whether both have the same content.

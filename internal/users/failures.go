@@ -98,12 +98,8 @@ func (f *failures) record(from netip.Addr) time.Duration {
 		f.from[from] = o
 	}
 	o.failed++
-	if o.forgiven.Before(now) {
-		o.forgiven = now
-	}
-	if o.forgiven = o.forgiven.Add(forgiveAfter); o.forgiven.Sub(now) > maxPenalty {
-		o.forgiven = now.Add(maxPenalty)
-	}
+	penalty := max(0, o.forgiven.Sub(now)) + forgiveAfter
+	o.forgiven = now.Add(min(penalty, maxPenalty))
 	delay := o.delay(now)
 	if delay == 0 || f.held >= maxHeld {
 		return 0

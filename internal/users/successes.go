@@ -37,16 +37,13 @@ func newSuccesses() *successes {
 	return s
 }
 
-func (s *successes) digest(user string, h *passwords.Hash, password []byte) (p loginDigest) {
+func (s *successes) digest(user string, h *passwords.Hash, password []byte) loginDigest {
 	mac := hmac.New(sha256.New, s.secret[:])
-	var length [4]byte
 	for _, part := range [][]byte{[]byte(user), []byte(h.String()), password} {
-		binary.BigEndian.PutUint32(length[:], uint32(len(part)))
-		mac.Write(length[:])
+		mac.Write(binary.BigEndian.AppendUint32(nil, uint32(len(part))))
 		mac.Write(part)
 	}
-	mac.Sum(p[:0])
-	return p
+	return loginDigest(mac.Sum(nil))
 }
 
 // recall reports whether the login is remembered, and if so extends its expiry.
