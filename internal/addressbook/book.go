@@ -127,35 +127,23 @@ func CanonicalAddr(addr string) (string, error) {
 		return netip.AddrPortFrom(ip.Unmap(), uint16(p)).String(), nil
 	}
 	host = strings.ToLower(strings.TrimSuffix(host, "."))
-	if err := checkHostName(host); err != nil {
-		return "", fmt.Errorf("%q: %w", addr, err)
+	if !isHostName(host) {
+		return "", fmt.Errorf("%q: neither an IP address nor a host name", addr)
 	}
 	return net.JoinHostPort(host, strconv.FormatUint(p, 10)), nil
 }
 
-var errHostName = errors.New("neither an IP address nor a host name")
-
-// checkHostName checks the form of a host name [RFC 1123, section 2.1], but allows underscores, which container engines
+// isHostName checks the form of a host name [RFC 1123, section 2.1], but allows underscores, which container engines
 // use. A name whose last label is all digits is a mistyped IPv4 address.
-func checkHostName(host string) error {
-	if len(host) == 0 || len(host) > 253 {
-		return errHostName
-	}
-	label := ""
-	for label = range strings.SplitSeq(host, ".") {
-		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
-			return errHostName
-		}
-		for _, c := range []byte(label) {
-			if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' && c != '_' {
-				return errHostName
-			}
+func isHostName(host string) bool {
+	const digits, others = "0123456789", "abcdefghijklmnopqrstuvwxyz-_"
+	labels := strings.Split(host, ".")
+	for _, label := range labels {
+		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' || strings.Trim(label, digits+others) != "" {
+			return false
 		}
 	}
-	if strings.Trim(label, "0123456789") == "" {
-		return errHostName
-	}
-	return nil
+	return len(host) <= 253 && strings.Trim(labels[len(labels)-1], digits) != ""
 }
 
 var (

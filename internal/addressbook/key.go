@@ -66,18 +66,15 @@ func parseKeyPEM(data []byte) (*ecdsa.PrivateKey, error) {
 }
 
 func parseKeyDER(der []byte) (*ecdsa.PrivateKey, error) {
-	key, err := x509.ParseECPrivateKey(der)
+	parsed, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
-		parsed, err := x509.ParsePKCS8PrivateKey(der)
-		if err != nil {
-			return nil, errNotAKey
-		}
-		var ok bool
-		if key, ok = parsed.(*ecdsa.PrivateKey); !ok {
-			return nil, errNotP256
-		}
+		parsed, err = x509.ParseECPrivateKey(der)
 	}
-	if key.Curve != elliptic.P256() {
+	if err != nil {
+		return nil, errNotAKey
+	}
+	key, ok := parsed.(*ecdsa.PrivateKey)
+	if !ok || key.Curve != elliptic.P256() {
 		return nil, errNotP256
 	}
 	return key, nil

@@ -1,6 +1,7 @@
 package addressbook
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -66,9 +67,7 @@ func locate(path string, data []byte, err error) error {
 	if m, ok := errors.AsType[*memberError](err); ok {
 		lines := tomlfile.Lines(data)
 		member := fmt.Sprintf("addresses[%d]", m.index)
-		if line = lines[member+"."+m.field]; line == 0 {
-			line = lines[member]
-		}
+		line = cmp.Or(lines[member+"."+m.field], lines[member])
 	}
 	return &tomlfile.Error{File: path, Line: line, Err: err}
 }
