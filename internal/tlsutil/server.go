@@ -11,6 +11,7 @@ import (
 	"math/big"
 	"net"
 	"net/netip"
+	"slices"
 )
 
 // suites lists the cipher suites of TLS 1.2 with forward secrecy and authenticated encryption. All suites of TLS 1.3 have both.
@@ -107,13 +108,6 @@ func commonName(name string) string { return name[:min(len(name), 64)] }
 
 // Serves reports whether the certificate belongs to the key and has all of the names.
 func Serves(cert *x509.Certificate, key *ecdsa.PrivateKey, names []string) bool {
-	if !key.PublicKey.Equal(cert.PublicKey) {
-		return false
-	}
-	for _, name := range names {
-		if cert.VerifyHostname(name) != nil {
-			return false
-		}
-	}
-	return true
+	lacks := func(name string) bool { return cert.VerifyHostname(name) != nil }
+	return key.PublicKey.Equal(cert.PublicKey) && !slices.ContainsFunc(names, lacks)
 }
