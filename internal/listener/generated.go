@@ -51,7 +51,7 @@ type Generated struct {
 
 // NewGenerated reads the certificate files, and writes those that are missing.
 func NewGenerated(config GeneratedConfig) (*Generated, error) {
-	o := &Generated{config: config}
+	o := &Generated{config: config, checked: time.Now()}
 	path := filepath.Join(config.Dir, selfSignedFile(config.Node))
 	var err error
 	if !config.NoFile {
@@ -71,11 +71,9 @@ func NewGenerated(config GeneratedConfig) (*Generated, error) {
 	}
 	publish(path, trusted, config.Log)
 	publish(filepath.Join(config.Dir, authorityFile(config.Node)), trusted[len(trusted)-1:], config.Log)
-	now := time.Now()
-	if o.issued, err = o.authority.Issue(config.Key, o.names(), now); err != nil {
+	if o.issued, err = o.authority.Issue(config.Key, o.names(), o.checked); err != nil {
 		return nil, err
 	}
-	o.checked = now
 	return o, nil
 }
 
@@ -259,13 +257,10 @@ func certificateNames(serverName string, addresses ...string) []string {
 	names := []string{serverName}
 	for _, address := range addresses {
 		host, _, err := net.SplitHostPort(address)
-		if err != nil || host == "" {
+		if err != nil || bindsAll(address) {
 			continue
 		}
 		if ip, err := netip.ParseAddr(host); err == nil {
-			if ip.IsUnspecified() {
-				continue
-			}
 			host = ip.Unmap().WithZone("").String()
 		}
 		names = append(names, host)

@@ -29,7 +29,7 @@ type ProxyConfig struct {
 	Trusted []netip.Prefix
 	// Timeout is how long to wait for the header.
 	Timeout time.Duration
-	// Refused, if not nil, is called with each connection closed because of its address or header.
+	// Refused is called with each connection closed because of its address or header.
 	Refused func(conn net.Conn, why error)
 }
 
@@ -81,9 +81,6 @@ func NewProxyListener(inner net.Listener, config ProxyConfig) *ProxyListener {
 		l.goroutines.Wait()
 		return err
 	})
-	if l.config.Refused == nil {
-		l.config.Refused = func(net.Conn, error) {}
-	}
 	l.goroutines.Go(l.run)
 	return l
 }
@@ -178,9 +175,7 @@ func readHeader(conn net.Conn) (net.Conn, error) {
 	if client.IsValid() {
 		c.remote = net.TCPAddrFromAddrPort(client)
 	}
-	if c.rest, err = in.Peek(in.Buffered()); err != nil {
-		return nil, fmt.Errorf("read data after PROXY header: %w", err)
-	}
+	c.rest, _ = in.Peek(in.Buffered()) // cannot fail: it asks only for buffered bytes
 	return c, nil
 }
 

@@ -50,7 +50,7 @@ func TestProxyHeaders(t *testing.T) {
 		"version 2, local":                  {header(t, proxyproto.LOCAL, "192.0.2.7:4711", "192.0.2.8:1883"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := NewProxyListener(listenTCP(t, "127.0.0.1"), ProxyConfig{Timeout: kit.Patience})
+			l := NewProxyListener(listenTCP(t, "127.0.0.1"), ProxyConfig{Timeout: kit.Patience, Refused: func(net.Conn, error) {}})
 			defer l.Close()
 			client := dial(t, l.Addr())
 			if _, err := io.WriteString(client, test.header+long); err != nil {

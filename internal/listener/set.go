@@ -108,8 +108,7 @@ func (s *Set) openAll() (err error) {
 
 // loadCertificates reads or generates the certificates of the TLS listeners.
 func (s *Set) loadCertificates() (err error) {
-	cfg, log := &s.cfg, s.cfg.Log.Named("tls")
-	var own *Generated
+	cfg, files := &s.cfg, s.cfg.certificates()
 	if cfg.TLSCertFile == "" {
 		var addresses []string
 		if cfg.MQTTS {
@@ -124,15 +123,13 @@ func (s *Set) loadCertificates() (err error) {
 		if cfg.adminShares() {
 			addresses = append(addresses, cfg.AdminAddr)
 		}
-		if own, err = NewGenerated(GeneratedConfig{
+		if files.Generated, err = NewGenerated(GeneratedConfig{
 			Dir: cfg.KeyDir, Node: cfg.Node, Key: cfg.Key, NoFile: cfg.SecretKey != "",
-			Names: certificateNames(cfg.ServerName, addresses...), Machine: slices.ContainsFunc(addresses, bindsAll), Log: log,
+			Names: certificateNames(cfg.ServerName, addresses...), Machine: slices.ContainsFunc(addresses, bindsAll), Log: files.Log,
 		}); err != nil {
 			return err
 		}
 	}
-	files := cfg.certificates()
-	files.Generated = own
 	s.certificates, err = NewCertificates(files)
 	return err
 }
@@ -140,11 +137,8 @@ func (s *Set) loadCertificates() (err error) {
 // bindsAll reports whether a listener with this address is bound to all addresses of the machine.
 func bindsAll(address string) bool {
 	host, _, err := net.SplitHostPort(address)
-	if err != nil {
-		return false
-	}
-	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
+	ip, _ := netip.ParseAddr(host) // zero for a host name
+	return err == nil && (host == "" || ip.IsUnspecified())
 }
 
 // openMQTT opens a listener for MQTT over TCP, or, with certificates, over TLS.

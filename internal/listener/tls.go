@@ -123,7 +123,7 @@ type permit struct {
 	waited  bool // the handshake had to wait; used by its goroutine only
 
 	mu       sync.Mutex
-	deadline time.Time          // cancels the latest wait for a permit, or nil; set by the handshake's goroutine, guarded by mu
+	deadline time.Time          // limits each wait for a permit; zero: no limit; guarded by mu
 	giveUp   context.CancelFunc // cancels the last wait; nil: there was none; set by the handshake's goroutine, guarded by mu
 }
 
@@ -191,15 +191,13 @@ func (c *gatedConn) limitWait(d time.Time) {
 
 // acquire waits for the permit, at most until the deadline.
 func (t *permit) acquire() error {
-	if t.permits.TryAcquire(t.key, 1) {
-		t.held = true
-		return nil
-	}
-	t.waited = true
-	ctx := t.waitContext()
-	defer t.giveUp()
-	if t.permits.Acquire(ctx, t.key, 1) != nil {
-		return errNoPermit
+	if !t.permits.TryAcquire(t.key, 1) {
+		t.waited = true
+		ctx := t.waitContext()
+		defer t.giveUp()
+		if t.permits.Acquire(ctx, t.key, 1) != nil {
+			return errNoPermit
+		}
 	}
 	t.held = true
 	return nil
