@@ -18,7 +18,7 @@ type checker struct {
 	logs          []*nodeRecord           // one for each correct node
 	last          int64                   // consensus time of the last ordered transaction
 	events        map[event.ID]*eventInfo // events that correct nodes have inserted
-	chains        [][]event.ID            // events that correct nodes have sent, by creator and sequence number
+	sent          map[eventKey]event.ID   // events that correct nodes have sent to others
 	made          int                     // number of events created by correct nodes
 	strong        map[witnessKey]event.ID // witnesses that events of correct nodes strongly see (docs/internals/consensus.md, section Seeing)
 	fame          map[ballot]bool         // whether correct nodes have elected a witness as famous (docs/internals/consensus.md, section Fame)
@@ -32,6 +32,12 @@ type checker struct {
 	decided       []consensus.Round // each round, as the first correct node decided it
 	digests       []event.ID        // hash of the common log up to each round
 	sequences     [][]sequence      // the state after each round
+}
+
+// eventKey identifies an event of a member that does not fork.
+type eventKey struct {
+	creator int
+	seq     uint64
 }
 
 // eventInfo is the checker's record of an event that at least one correct node has inserted.
@@ -62,7 +68,7 @@ func newChecker(w *World) *checker {
 		common:        newState(w.sc.Members),
 		rng:           rand.New(rand.NewPCG(w.sc.Seed, 5)),
 		events:        make(map[event.ID]*eventInfo),
-		chains:        make([][]event.ID, w.sc.Members),
+		sent:          make(map[eventKey]event.ID),
 		strong:        make(map[witnessKey]event.ID),
 		fame:          make(map[ballot]bool),
 		snapshotVotes: make(map[uint64]*snapshotVotes),
@@ -154,9 +160,7 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	if e.Seq != l.own+1 {
 		c.fail(NoBranch, "node %d creates its event number %d after number %d", e.Creator, e.Seq, l.own)
 	}
-	if shown := c.shown(e.Creator, e.Seq); shown != (event.ID{}) && shown != e.ID() {
-		c.failFork(shown, e)
-	}
+	c.checkNoFork(e)
 	if c.w.sc.Found && c.made == 0 {
 		c.found(e)
 	}
@@ -183,33 +187,19 @@ func (c *checker) found(first *event.Event) {
 	}
 }
 
-// shown returns the event with this sequence number that its creator has sent to others, or the zero ID.
-func (c *checker) shown(creator int, seq uint64) event.ID {
-	if chain := c.chains[creator]; seq < uint64(len(chain)) {
-		return chain[seq]
-	}
-	return event.ID{}
-}
-
 // chain records an event that its creator sent to another node, and checks that a correct creator does not fork.
 func (c *checker) chain(e *event.Event) {
-	if e.Creator < c.w.sc.liars() {
-		return
+	if e.Creator >= c.w.sc.liars() {
+		c.checkNoFork(e)
+		c.sent[eventKey{e.Creator, e.Seq}] = e.ID()
 	}
-	chain := &c.chains[e.Creator]
-	for uint64(len(*chain)) <= e.Seq {
-		*chain = append(*chain, event.ID{})
-	}
-	at := &(*chain)[e.Seq]
-	if *at != (event.ID{}) && *at != e.ID() {
-		c.failFork(*at, e)
-	}
-	*at = e.ID()
 }
 
-// failFork records that a correct member has reused a sequence number.
-func (c *checker) failFork(first event.ID, second *event.Event) {
-	c.fail(NoBranch, "node %d created events %v and %v, both with sequence number %d", second.Creator, first, second.ID(), second.Seq)
+// checkNoFork checks that the creator of e has not sent another event with the same sequence number.
+func (c *checker) checkNoFork(e *event.Event) {
+	if first, ok := c.sent[eventKey{e.Creator, e.Seq}]; ok && first != e.ID() {
+		c.fail(NoBranch, "node %d created events %v and %v, both with sequence number %d", e.Creator, first, e.ID(), e.Seq)
+	}
 }
 
 func (c *checker) learn(e *event.Event) *eventInfo {
