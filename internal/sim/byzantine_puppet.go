@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
 // puppet is a Byzantine member that does not run a consensus driver. It forks, sends different events to different members, withholds
@@ -40,11 +41,10 @@ func (p *puppet) receive(from int, m *event.Message) {
 		return
 	}
 	for _, e := range m.Events {
-		if p.held[e.ID()] != nil {
-			continue
+		if p.held[e.ID()] == nil {
+			p.fresh = true
+			p.learn(e)
 		}
-		p.fresh = true
-		p.learn(e)
 	}
 	if m.Boot && !m.Answer {
 		p.w.net.send(p.index, from, &event.Message{Answer: true})
@@ -117,12 +117,12 @@ func (p *puppet) invent() *event.Event {
 		e.Parents = append(e.Parents, self.AsParent())
 	}
 	e.Parents = append(e.Parents, p.otherParents()...)
-	e.BirthRound = max(e.BirthRound, lowestBirth(e))
+	e.BirthRound = max(e.BirthRound, graphtest.LeastBirthRound(e))
 	switch {
 	case w.chance(0.03):
 		e.BirthRound += uint64(w.rng.IntN(20))
 	case w.chance(0.5):
-		e.BirthRound = lowestBirth(e)
+		e.BirthRound = graphtest.LeastBirthRound(e)
 	}
 	e.Time = max(e.Time, w.now+w.between(-1e9, 1e9))
 	if w.chance(0.03) {
@@ -137,15 +137,6 @@ func (p *puppet) invent() *event.Event {
 	p.own = append(p.own, e)
 	p.held[e.ID()] = e
 	return e
-}
-
-// lowestBirth is the lowest birth round that the event's parents allow.
-func lowestBirth(e *event.Event) uint64 {
-	round := uint64(1)
-	for i := range e.Parents {
-		round = max(round, e.Parents[i].BirthRound)
-	}
-	return round
 }
 
 // selfParent chooses which of the puppet's own events the next one follows: mostly the latest, sometimes an earlier one, which makes a

@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
 // equivocator forks at selected events and sends a different branch to each half of the members. Both branches continue
@@ -256,7 +257,7 @@ func fabricate(l *liar, _, f *event.Event) {
 func misdate(l *liar, _, f *event.Event) {
 	switch l.w.rng.IntN(4) {
 	case 0, 1:
-		f.BirthRound = lowestBirth(f)
+		f.BirthRound = graphtest.LeastBirthRound(f)
 	case 2:
 		f.BirthRound = max(f.BirthRound, l.driver.Engine().Pending()+l.w.rng.Uint64N(4))
 	}

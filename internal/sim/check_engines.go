@@ -60,7 +60,7 @@ func (w *World) compareWithReference(events []*event.Event) {
 	slow.Check()
 	var f, s event.ID // digests of the rounds that the engine (fast) and the oracle (slow) have decided
 	for i, e := range events[:min(len(events), oracleEvents)] {
-		f, s = insert(fast, e, f), insert(slow, e, s)
+		f, s = extendedByAll(f, fast.Insert(e)), extendedByAll(s, slow.Insert(e))
 		if err := slow.Violation(); err != nil {
 			w.check.fail(MatchesReference, "event %d, %v: %v", i, e.ID(), err)
 		}
@@ -88,14 +88,9 @@ func (w *World) compareRounds(fast *consensus.Engine, slow *reference.Oracle, ev
 	}
 }
 
-// inserter is the engine or the reference implementation.
-type inserter interface {
-	Insert(e *event.Event) []consensus.Round
-}
-
-// insert adds an event, and returns the given digest extended by the rounds that the event decided.
-func insert(in inserter, e *event.Event, digest event.ID) event.ID {
-	for _, r := range in.Insert(e) {
+// extendedByAll returns the digest of the ordered log after the given rounds.
+func extendedByAll(digest event.ID, rounds []consensus.Round) event.ID {
+	for _, r := range rounds {
 		digest = extended(digest, &r)
 	}
 	return digest

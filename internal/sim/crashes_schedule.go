@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/sim/picture"
@@ -109,10 +110,8 @@ func (h *host) returnAfter(ns int64) {
 
 // blackout crashes all nodes at the same time, if all are up. They restart one by one.
 func (w *World) blackout() {
-	for _, l := range w.check.logs {
-		if !l.host.up() {
-			return
-		}
+	if slices.ContainsFunc(w.check.logs, func(l *nodeRecord) bool { return !l.host.up() }) {
+		return
 	}
 	for _, l := range w.check.logs {
 		l.host.crashAndRestart()
@@ -133,10 +132,8 @@ func (w *World) outage() {
 
 // fill lets a node's disk fill up and fail for a while.
 func (w *World) fill() {
-	for _, l := range w.check.logs {
-		if l.host.disk.full {
-			return
-		}
+	if slices.ContainsFunc(w.check.logs, func(l *nodeRecord) bool { return l.host.disk.full }) {
+		return
 	}
 	h := w.check.logs[w.rng.IntN(len(w.check.logs))].host
 	h.disk.full = true

@@ -157,7 +157,7 @@ func (d *disk) steps(c *checkpoint) []func() error {
 			return d.log.SyncThrough(c.segment)
 		},
 		func() error { d.commit(c); return nil },
-		func() error { return d.trim() },
+		d.trim,
 	}
 }
 

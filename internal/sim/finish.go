@@ -51,12 +51,11 @@ func (w *World) drain(round uint64, deadline int64) {
 			tries = 6
 		}
 		w.idle(tries)
-		return
 	case w.check.rounds() > round || w.now > deadline:
 		w.check.fail(Liveness, "transactions are still unordered after the faults ended: %s", w.describe())
-		return
+	default:
+		w.after(10*w.sc.Delay, func() { w.drain(round, deadline) })
 	}
-	w.after(10*w.sc.Delay, func() { w.drain(round, deadline) })
 }
 
 // drained reports whether all events of correct nodes are ordered. An event that a faulty member sent to a single node

@@ -41,7 +41,7 @@ func (w *World) partition() {
 	if w.rng.IntN(2) == 0 {
 		w.tellCuts()
 	}
-	w.after(w.between(5*w.sc.Delay, 150*w.sc.Delay), func() { w.heal() })
+	w.after(w.between(5*w.sc.Delay, 150*w.sc.Delay), w.heal)
 	w.after(w.between(160*w.sc.Delay, 300*w.sc.Delay), w.partition)
 }
 

@@ -75,15 +75,12 @@ func (s *Scenario) simpler() []Scenario {
 			add(s.Resized(members))
 		}
 	}
-	s.fields(func(name string, v reflect.Value) {
+	c := *s
+	c.fields(func(name string, v reflect.Value) {
 		for _, less := range lesser(name, v) {
-			c := *s
-			c.fields(func(n string, v reflect.Value) {
-				if n == name {
-					v.Set(less)
-				}
-			})
+			v.Set(less)
 			add(c)
+			c = *s // undoes the change
 		}
 	})
 	return list

@@ -56,9 +56,7 @@ func newState(members int) state {
 }
 
 func (s *state) clone() state {
-	c := *s
-	c.sequences = slices.Clone(s.sequences)
-	return c
+	return state{s.round, slices.Clone(s.sequences)}
 }
 
 // apply applies a round's transactions, and calls effect for each that takes effect.

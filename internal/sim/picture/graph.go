@@ -10,7 +10,7 @@ import (
 
 // graph holds the events that one node has inserted, with its engine's results for them.
 type graph struct {
-	members int
+	ordered int // number of ordered events
 	nodes   []*node
 	byID    map[event.ID]*node
 	columns [][]*node // the last event of each branch, by creator
@@ -32,9 +32,8 @@ type node struct {
 
 // newGraph inserts the events into a new engine, in this order, and records its results.
 func newGraph(events []*event.Event, cfg consensus.Config) *graph {
-	g := &graph{members: cfg.Members, byID: map[event.ID]*node{}, columns: make([][]*node, cfg.Members)}
+	g := &graph{byID: map[event.ID]*node{}, columns: make([][]*node, cfg.Members)}
 	engine := consensus.New(cfg)
-	position := 0
 	for _, e := range events {
 		if g.byID[e.ID()] != nil {
 			continue
@@ -42,7 +41,7 @@ func newGraph(events []*event.Event, cfg consensus.Config) *graph {
 		g.add(e)
 		rounds := engine.Insert(e)
 		for i := range rounds {
-			position = g.decide(&rounds[i], position)
+			g.decide(&rounds[i])
 		}
 		if len(rounds) > 0 {
 			g.updateRounds(engine, g.nodes)
@@ -86,20 +85,19 @@ func (g *graph) branch(n *node) {
 	*ends = append(*ends, n)
 }
 
-// decide records the judges, ordered events and stale events of a round. It returns the last position in the order.
-func (g *graph) decide(r *consensus.Round, position int) int {
+// decide records the judges, ordered events and stale events of a round.
+func (g *graph) decide(r *consensus.Round) {
 	for _, id := range r.Judges {
 		g.byID[id].judge, g.byID[id].witness = true, true
 		g.byID[id].round = int64(r.Number)
 	}
 	for _, o := range r.Events {
-		position++
-		g.byID[o.Event.ID()].position = position
+		g.ordered++
+		g.byID[o.Event.ID()].position = g.ordered
 	}
 	for _, e := range r.Stale {
 		g.byID[e.ID()].stale = true
 	}
-	return position
 }
 
 // updateRounds copies the rounds of the nodes from the engine. A node whose round is already decided keeps it, because the engine later

@@ -64,8 +64,8 @@ func SVG(events []*event.Event, cfg consensus.Config, from, to int64) string {
 
 func newDrawing(g *graph, nodes []*node) *drawing {
 	d := &drawing{shown: map[*node]bool{}}
-	for m := range g.members {
-		d.lanes = append(d.lanes, slices.Repeat([]int{-1}, max(1, len(g.columns[m]))))
+	for _, ends := range g.columns {
+		d.lanes = append(d.lanes, slices.Repeat([]int{-1}, max(1, len(ends))))
 	}
 	for i, n := range nodes {
 		d.shown[n] = true
