@@ -4,6 +4,7 @@ package graphtest
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -85,19 +86,17 @@ func NewIntake(view View) *Intake { return &Intake{view: view, known: map[event.
 // decided.
 func (in *Intake) Offer(ev *event.Event) (inserted []*event.Event, decided []consensus.Round) {
 	in.waiting = append(in.waiting, ev)
-	for i := 0; i < len(in.waiting); {
-		w := in.waiting[i]
-		if !in.ready(w) {
-			i++
-			continue
+	for {
+		i := slices.IndexFunc(in.waiting, in.ready) // from the start, since earlier events may have waited for the last one inserted
+		if i < 0 {
+			return inserted, decided
 		}
-		in.waiting = append(in.waiting[:i], in.waiting[i+1:]...)
+		w := in.waiting[i]
+		in.waiting = slices.Delete(in.waiting, i, i+1)
 		in.known[w.ID()] = true
 		decided = append(decided, in.view.Insert(w)...)
 		inserted = append(inserted, w)
-		i = 0 // earlier events in the list may have waited for this one
 	}
-	return inserted, decided
 }
 
 // Has reports whether an event has been inserted.

@@ -2,6 +2,7 @@ package reference
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 )
 
@@ -180,10 +181,7 @@ func sees(v, c *vertex) bool {
 func onePerCreator(famous []*vertex) []*vertex {
 	slices.SortFunc(famous, func(a, b *vertex) int {
 		x, y := a.ID(), b.ID()
-		if a.Creator != b.Creator {
-			return a.Creator - b.Creator
-		}
-		return bytes.Compare(x[:], y[:])
+		return cmp.Or(a.Creator-b.Creator, bytes.Compare(x[:], y[:]))
 	})
 	return slices.CompactFunc(famous, func(a, b *vertex) bool { return a.Creator == b.Creator })
 }

@@ -112,11 +112,8 @@ func order(set []received, judges []*vertex) {
 				return c
 			}
 		}
-		if c := cmp.Compare(a.generation, b.generation); c != 0 {
-			return c
-		}
 		x, y := xor(a.ID(), white), xor(b.ID(), white)
-		return bytes.Compare(x[:], y[:])
+		return cmp.Or(cmp.Compare(a.generation, b.generation), bytes.Compare(x[:], y[:]))
 	})
 }
 
@@ -146,11 +143,8 @@ func xor(a, b event.ID) event.ID {
 // expireAncient raises the birth round below which events are ancient to the lowest birth round among the judges of the oldest of the last
 // roundsKept rounds. It returns the events that became ancient without being ordered, in the order of arrival.
 func (o *Oracle) expireAncient() []*event.Event {
-	least := o.judges[0].BirthRound
-	for _, j := range o.judges {
-		least = min(least, j.BirthRound)
-	}
-	o.births = append(o.births, least)
+	oldest := slices.MinFunc(o.judges, func(a, b *vertex) int { return cmp.Compare(a.BirthRound, b.BirthRound) })
+	o.births = append(o.births, oldest.BirthRound)
 	o.ancient = max(o.ancient, o.births[max(0, len(o.births)-o.roundsKept)])
 	var stale []*event.Event
 	for _, x := range o.graph {
