@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 )
 
 // maxKept limits the number of old segments kept for lagging peers. With little traffic, very many would fit into KeepBytes.
@@ -41,8 +42,7 @@ func (l *Log) removable(before uint64) []*segment {
 	})
 	spared := l.oldestTail(before)
 	bytes, kept, first := int64(0), 0, 0
-	for i := len(l.segments) - 1; i >= 0; i-- {
-		s := l.segments[i]
+	for i, s := range slices.Backward(l.segments) {
 		if s.number >= before {
 			continue
 		}
@@ -54,7 +54,7 @@ func (l *Log) removable(before uint64) []*segment {
 			break
 		}
 	}
-	return append([]*segment(nil), l.segments[:first]...)
+	return slices.Clone(l.segments[:first])
 }
 
 // drop removes the oldest segment.

@@ -109,12 +109,9 @@ func (r *segmentReader) search() (bool, error) {
 
 // whole reports whether an intact record begins at the offset r.at.
 func (r *segmentReader) whole() (bool, error) {
-	switch _, err := r.next(); {
-	case err == nil:
-		return true, nil
-	case errors.Is(err, errBad):
+	_, err := r.next()
+	if errors.Is(err, errBad) {
 		return false, nil
-	default:
-		return false, err
 	}
+	return err == nil, err
 }

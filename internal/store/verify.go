@@ -153,7 +153,7 @@ func verifyBases(files FS, dir string) ([]LogFinding, error) {
 		name := baseName(number)
 		found := LogFinding{Name: name}
 		base, _, err := readBase(files, filepath.Join(dir, name), number)
-		if corrupt := (*CorruptError)(nil); errors.As(err, &corrupt) {
+		if corrupt, ok := errors.AsType[*CorruptError](err); ok {
 			found.Problem = corrupt.What
 		} else if err != nil {
 			return nil, err

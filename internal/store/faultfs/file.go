@@ -1,8 +1,8 @@
 package faultfs
 
 import (
+	"bytes"
 	"errors"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -41,14 +41,7 @@ func (f *file) ReadAt(p []byte, at int64) (int, error) {
 		return 0, err
 	}
 	defer f.fs.mu.Unlock()
-	if at >= int64(len(f.node.data)) {
-		return 0, io.EOF
-	}
-	n := copy(p, f.node.data[at:])
-	if n < len(p) {
-		return n, io.EOF
-	}
-	return n, nil
+	return bytes.NewReader(f.node.data).ReadAt(p, at)
 }
 
 func (f *file) WriteAt(p []byte, at int64) (int, error) {
