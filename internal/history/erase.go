@@ -93,7 +93,7 @@ func (s *Store) erase() {
 // scrub applies the erasures to the segment that contains an index, and returns the range that no longer holds erased payloads.
 func (s *Store) scrub(index uint64) (Range, error) {
 	snapshot, err := s.load(index)
-	if gap := (*GapError)(nil); errors.As(err, &gap) {
+	if gap, ok := errors.AsType[*GapError](err); ok {
 		return Range{gap.From, gap.Next - 1}, nil
 	} else if err != nil {
 		return Range{}, err

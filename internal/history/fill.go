@@ -56,7 +56,7 @@ func NewFiller(s *Store, members *rpc.Members, do func(func(*replica.Machine)) e
 
 func (s *Store) serve(_ context.Context, w *segmentRequest) (segmentAnswer, error) {
 	g, err := s.load(w.Index)
-	if gap := (*GapError)(nil); errors.As(err, &gap) {
+	if _, gap := errors.AsType[*GapError](err); gap {
 		return segmentAnswer{}, nil
 	} else if err != nil {
 		return segmentAnswer{}, err

@@ -48,7 +48,7 @@ func (r *Reader) Wait(ctx context.Context) error {
 		g, err := r.store.load(r.next)
 		if err == nil {
 			r.enter(g)
-		} else if gap := (*GapError)(nil); !errors.As(err, &gap) || r.store.waitChannel(r.next) == nil {
+		} else if _, gap := errors.AsType[*GapError](err); !gap || r.store.waitChannel(r.next) == nil {
 			return err
 		}
 	}

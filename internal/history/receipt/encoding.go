@@ -62,7 +62,7 @@ func decode(b []byte) (*Receipt, error) {
 	if !ok || len(b) > MaxSize {
 		return nil, errForeign
 	}
-	d := newDecoder(rest)
+	d := decoder{codec.NewDecoder(rest, codec.ErrMalformed)}
 	r := &Receipt{Detached: d.AtMost(1) == 1, Index: d.Uvarint()}
 	d.Resume(r.Entry.DecodeMessage(d.Rest))
 	r.Item, r.Items, r.ItemPath, r.Path = d.Uvarint(), d.Uvarint(), d.path(), d.path()
@@ -87,8 +87,6 @@ func decode(b []byte) (*Receipt, error) {
 
 // decoder adds the fields of receipts to a codec.Decoder.
 type decoder struct{ codec.Decoder }
-
-func newDecoder(b []byte) decoder { return decoder{codec.NewDecoder(b, codec.ErrMalformed)} }
 
 func (d *decoder) hash() (h merkle.Hash) { return merkle.Hash(d.Fixed(len(h))) }
 
