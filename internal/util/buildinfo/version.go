@@ -2,6 +2,7 @@
 package buildinfo
 
 import (
+	"cmp"
 	"runtime/debug"
 	"sync"
 )
@@ -12,12 +13,7 @@ const module = "github.com/foxmq/foxmq"
 var Stamped string
 
 // Version returns the stamped version, or else the version of the FoxMQ module that the program was built from.
-func Version() string {
-	if Stamped != "" {
-		return Stamped
-	}
-	return ofModule()
-}
+func Version() string { return cmp.Or(Stamped, ofModule()) }
 
 var ofModule = sync.OnceValue(func() string {
 	info, ok := debug.ReadBuildInfo()
