@@ -1,12 +1,11 @@
 package cluster
 
 import (
-	"archive/tar"
+	"archive/zip"
 	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -71,7 +70,9 @@ func releaseSource(release string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir = filepath.Join(dir, release)
+	if dir, err = os.MkdirTemp(dir, release); err != nil {
+		return "", err
+	}
 	if err := checkOut(release, dir); err != nil {
 		return "", err
 	}
@@ -83,7 +84,7 @@ func releaseSource(release string) (string, error) {
 	return dir, nil
 }
 
-// checkOut writes the source code of a commit, without test/ and docs/, to dir.
+// checkOut writes the source code of a commit, without test/ and docs/, to an empty directory.
 func checkOut(commit, dir string) error {
 	git, err := exec.LookPath("git")
 	if err != nil {
@@ -93,13 +94,17 @@ func checkOut(commit, dir string) error {
 	if err != nil {
 		return fmt.Errorf("the history is missing; use a clone of the repository: %w", explain(err))
 	}
-	command := exec.Command(git, "archive", commit, "--", ".", ":!test", ":!docs")
+	command := exec.Command(git, "archive", "--format=zip", commit, "--", ".", ":!test", ":!docs")
 	command.Dir = string(bytes.TrimSpace(root))
 	archive, err := command.Output()
 	if err != nil {
 		return fmt.Errorf("the commit is missing; run git fetch --unshallow: %w", explain(err))
 	}
-	return unpack(archive, dir)
+	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
+	if err != nil {
+		return err
+	}
+	return os.CopyFS(dir, files)
 }
 
 // explain adds the last line of a command's standard error to its error.
@@ -109,28 +114,4 @@ func explain(err error) error {
 		return fmt.Errorf("%w: %s", err, said[bytes.LastIndexByte(said, '\n')+1:])
 	}
 	return err
-}
-
-// unpack writes the files of a tar archive below a directory.
-func unpack(archive []byte, dir string) error {
-	for files := tar.NewReader(bytes.NewReader(archive)); ; {
-		header, err := files.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if header.Typeflag != tar.TypeReg {
-			continue
-		}
-		content, err := io.ReadAll(files)
-		if err != nil {
-			return err
-		}
-		path := filepath.Join(dir, filepath.FromSlash(header.Name))
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600)); err != nil {
-			return err
-		}
-	}
 }
