@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -114,7 +115,7 @@ func (c *Cluster) makeDir() {
 func (c *Cluster) startAll(udp []int) {
 	c.t.Helper()
 	for i := range udp {
-		c.add(i, c.addr(udp[i]), "--secret-key-file", filepath.Join(c.dir, fmt.Sprintf("key_%d.pem", i)))
+		c.add(i, c.addr(udp[i]))
 	}
 	c.t.Cleanup(func() { Kill(c.Nodes...) }) // all at once, so that no node logs the loss of its peers
 	for i, node := range c.Nodes {
@@ -129,8 +130,8 @@ func (c *Cluster) startAll(udp []int) {
 	}
 }
 
-// add appends a node to c.Nodes without starting it. The node uses the foxmq binary that is configured for the given member.
-func (c *Cluster) add(member int, udp string, flags ...string) {
+// add appends a node to c.Nodes without starting it. The node uses the key and the foxmq binary of the given member.
+func (c *Cluster) add(member int, udp string) {
 	c.t.Helper()
 	i, tcp := len(c.Nodes), kit.FreePorts(c.t, 3, "tcp")
 	n := &Node{
@@ -139,7 +140,8 @@ func (c *Cluster) add(member int, udp string, flags ...string) {
 	}
 	n.prepare(c.dir, slices.Concat([]string{
 		"--data-dir", c.DataDir(i), "--cluster-addr", udp, "--websockets", "--websockets-addr", n.WebSockets,
-	}, flags, c.config.Flags)...)
+		"--secret-key-file", filepath.Join(c.dir, fmt.Sprintf("key_%d.pem", member)),
+	}, c.config.Flags)...)
 	if c.config.Doors {
 		c.addDoors(n, i)
 	}
@@ -148,10 +150,7 @@ func (c *Cluster) add(member int, udp string, flags ...string) {
 
 // addr returns the address of a port on the cluster's host.
 func (c *Cluster) addr(port int) string {
-	if c.config.Host == "" {
-		return kit.Loopback(port)
-	}
-	return net.JoinHostPort(c.config.Host, strconv.Itoa(port))
+	return net.JoinHostPort(cmp.Or(c.config.Host, "127.0.0.1"), strconv.Itoa(port))
 }
 
 func (c *Cluster) writeAddressBook(ports []int) {
@@ -183,17 +182,19 @@ func (c *Cluster) WaitNotReady(i int) {
 // Pid returns the process id of the node.
 func (c *Cluster) Pid(i int) int { return c.Nodes[i].cmd.Process.Pid }
 
-// Restart starts a node whose process has ended or was never started.
-func (c *Cluster) Restart(i int) {
+// Restart starts nodes whose processes have ended or were never started.
+func (c *Cluster) Restart(nodes ...int) {
 	c.t.Helper()
-	c.Nodes[i].Start()
+	for _, i := range nodes {
+		c.Nodes[i].Start()
+	}
 }
 
 // StartDouble starts a second process with a node's key but its own directory and addresses. It returns the new node's index in Nodes.
 func (c *Cluster) StartDouble(of int) int {
 	c.t.Helper()
 	i := len(c.Nodes)
-	c.add(of, c.addr(kit.FreePorts(c.t, 1, "udp")[0]), "--secret-key-file", filepath.Join(c.dir, fmt.Sprintf("key_%d.pem", of)))
+	c.add(of, c.addr(kit.FreePorts(c.t, 1, "udp")[0]))
 	c.Nodes[i].Start()
 	return i
 }

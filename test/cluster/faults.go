@@ -106,8 +106,8 @@ func (c *Cluster) copy(to, from string) {
 const (
 	// floodMiB is how many MiB Flood publishes: more than nodes keep of their log for lagging peers.
 	floodMiB = 80
-	// ancientRounds is a number of rounds after which an event no longer matters to consensus, so that nodes may drop it.
-	ancientRounds = 40
+	// AncientRounds is a number of rounds after which an event no longer matters to consensus, so that nodes may drop it.
+	AncientRounds = 40
 )
 
 // Flood publishes, through the given node, more data than nodes keep in their logs. After that, a node that missed these messages or lost
@@ -120,7 +120,7 @@ func (c *Cluster) Flood(node int) {
 		kit.Must(c.t, p.PublishAsync("flood", payload, 1, nil))
 	}
 	kit.Must(c.t, p.Flush(kit.Context(c.t)))
-	for target := c.round(node) + ancientRounds; c.round(node) < target; {
+	for target := c.round(node) + AncientRounds; c.round(node) < target; {
 		kit.Publish(c.t, p, "flood", "", 1, false)
 	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -115,7 +116,7 @@ func (w *Network) pass(from, to int, datagram []byte) {
 			_, _ = w.public[from].WriteToUDP(datagram, w.private[to])
 			continue
 		}
-		late := append([]byte(nil), datagram...)
+		late := slices.Clone(datagram)
 		if inOrder {
 			w.enqueue(from, to, parcel{late, time.Now().Add(delays[i])})
 			continue
@@ -200,13 +201,9 @@ func (w *Network) Heal() { w.SetAll(Link{}) }
 
 // Partition cuts every link between the nodes named and all others.
 func (w *Network) Partition(side ...int) {
-	inside := make([]bool, len(w.private))
-	for _, i := range side {
-		inside[i] = true
-	}
 	for from := range w.private {
 		for to := range w.private {
-			w.Set(from, to, Link{Cut: inside[from] != inside[to]})
+			w.Set(from, to, Link{Cut: slices.Contains(side, from) != slices.Contains(side, to)})
 		}
 	}
 }

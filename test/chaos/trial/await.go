@@ -88,17 +88,14 @@ func (s *Trial) AwaitQuiet() {
 	})
 }
 
-// ancientRounds is a number of rounds after which an event no longer matters to consensus. A node that has lost events with its disk counts
-// as faulty until those events are that old.
-const ancientRounds = 40
-
-// AwaitAncient waits until all events that a node may have lost are too old to matter to consensus.
+// AwaitAncient waits until all events that a node may have lost are too old to matter to consensus. A node that has lost events with its
+// disk counts as faulty until then.
 func (s *Trial) AwaitAncient() {
 	s.t.Helper()
 	target := uint64(0)
 	for _, i := range s.Present() {
 		if status, err := s.Status(i); err == nil {
-			target = max(target, status.Node.Round+ancientRounds)
+			target = max(target, status.Node.Round+cluster.AncientRounds)
 		}
 	}
 	s.Until("lost events are ancient", func() bool {

@@ -222,11 +222,3 @@ func (s *Trial) Stop(i int) {
 	}
 	s.world.Booted(i)
 }
-
-// Restart restarts the given nodes, whose processes must have ended.
-func (s *Trial) Restart(nodes ...int) {
-	s.t.Helper()
-	for _, i := range nodes {
-		s.Cluster.Restart(i)
-	}
-}

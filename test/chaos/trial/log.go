@@ -3,7 +3,6 @@ package trial
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -82,7 +81,7 @@ var reconnects = []string{"server unavailable", "server shutting down", "session
 func (s *Trial) Goodbyes() map[string]int {
 	all := map[string]int{}
 	add := func(some map[string]int) {
-		for reason, n := range maps.All(some) {
+		for reason, n := range some {
 			all[reason] += n
 		}
 	}

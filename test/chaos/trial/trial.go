@@ -6,6 +6,7 @@
 package trial
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"testing"
@@ -55,9 +56,7 @@ type Trial struct {
 // Start starts a cluster and its clients.
 func Start(t testing.TB, config Config) *Trial {
 	t.Helper()
-	if config.Nodes == 0 {
-		config.Nodes = 4
-	}
+	config.Nodes = cmp.Or(config.Nodes, 4)
 	if config.Publishers == 0 {
 		config.Publishers, config.Subscribers, config.Pace = 8, 6, 40*time.Millisecond
 	}
@@ -80,7 +79,7 @@ func Start(t testing.TB, config Config) *Trial {
 	s.world, s.load = roam.NewWorld(addrs), roam.Load{Seed: config.Seed, Size: config.Size}
 	s.startClients()
 	if config.Work {
-		s.startWork()
+		s.startWork(addrs)
 	}
 	return s
 }

@@ -56,12 +56,9 @@ type job struct {
 type outage struct{ from, to time.Time }
 
 // startWork starts the bridge and the workers, and when these have subscribed, the goroutines that publish jobs.
-func (s *Trial) startWork() {
+func (s *Trial) startWork(addrs []string) {
 	s.t.Helper()
-	w := &work{done: map[[2]string]time.Time{}}
-	for _, n := range s.Nodes {
-		w.addrs = append(w.addrs, n.MQTT)
-	}
+	w := &work{addrs: addrs, done: map[[2]string]time.Time{}}
 	hook := sides.Webhook(s.t)
 	hook.Answer(func(g sides.Got) int { w.finish(byBridge, g.Payload); return http.StatusOK })
 	s.applyBridges(fmt.Sprintf("[[bridge]]\nname = 'work'\nout = [{ filter = 'work/#' }]\nwebhook = { url = 'http://%s', batch = true }\n", hook.Addr))
