@@ -29,7 +29,7 @@ func PostgreSQL(t testing.TB) *Server {
 	}
 	s.signal = os.Interrupt
 	s.client = []string{"psql", "-qv", "ON_ERROR_STOP=1", "postgresql://foxmq:secret@" + s.Addr + "/postgres"}
-	s.launch()
+	s.Start()
 	s.Run("CREATE DATABASE mqtt")
 	s.client[len(s.client)-1] = "postgresql://foxmq:secret@" + s.Addr + "/mqtt"
 	return s
@@ -50,7 +50,7 @@ func MariaDB(t testing.TB) *Server {
 		"--ssl-cert="+s.CAFile, "--ssl-key="+s.keyFile())...)
 	s.signal = os.Kill
 	s.client = []string{"mariadb", "--no-defaults", socket, "--user=root"}
-	s.launch()
+	s.Start()
 	s.Run("CREATE DATABASE mqtt; GRANT ALL ON mqtt.* TO foxmq IDENTIFIED BY 'secret'")
 	s.client = append(s.client, "mqtt")
 	return s
@@ -71,6 +71,6 @@ func Redis(t testing.TB) (s *Server, encrypted string) {
 	}
 	s.signal = os.Kill
 	s.client = []string{"redis-cli", "-e", "-p", port, "--user", "foxmq", "--pass", "secret", "--no-auth-warning"}
-	s.launch()
+	s.Start()
 	return s, encrypted
 }

@@ -44,6 +44,7 @@ func newServer(t testing.TB, program string) (*Server, string) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &Server{Addr: kit.FreeAddr(t, "tcp"), CAFile: filepath.Join(dir, "certificate"), t: t, dir: dir}
 	kit.WriteCertificate(t, s.CAFile, s.keyFile())
+	t.Cleanup(s.Stop)
 	return s, found[len(found)-1]
 }
 
@@ -74,13 +75,6 @@ func (s *Server) answers() bool {
 	_ = conn.Close()
 	_, err = s.run("SELECT 1")
 	return err == nil
-}
-
-// launch starts the server and arranges for it to stop when the test ends.
-func (s *Server) launch() {
-	s.t.Helper()
-	s.t.Cleanup(s.Stop)
-	s.Start()
 }
 
 // Stop ends the server.

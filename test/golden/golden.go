@@ -24,27 +24,17 @@ func Compare(t testing.TB, path, got string) {
 		t.Fatal(err)
 	}
 	if want := string(text); got != want {
-		at := differs(got, want)
-		t.Errorf("%s:%d (write it anew with -update): got\n%s\nwant\n%s", path, at+1, from(got, at), from(want, at))
-	}
-}
-
-// differs returns the index of the first line that differs.
-func differs(a, b string) int {
-	other := strings.Split(b, "\n")
-	for i, line := range strings.Split(a, "\n") {
-		if i == len(other) || line != other[i] {
-			return i
+		gotLines, wantLines := strings.Split(got, "\n"), strings.Split(want, "\n")
+		at := 0 // index of the first line that differs
+		for at < min(len(gotLines), len(wantLines)) && gotLines[at] == wantLines[at] {
+			at++
 		}
+		t.Errorf("%s:%d (write it anew with -update): got\n%s\nwant\n%s", path, at+1, excerpt(gotLines[at:]), excerpt(wantLines[at:]))
 	}
-	return len(strings.Split(a, "\n"))
 }
 
-// from returns up to 20 lines of a text, starting at the given line index.
-func from(text string, at int) string {
-	lines := strings.Split(text, "\n")
-	return strings.Join(lines[min(at, len(lines)):min(at+20, len(lines))], "\n")
-}
+// excerpt joins the first 20 lines.
+func excerpt(lines []string) string { return strings.Join(lines[:min(20, len(lines))], "\n") }
 
 // Files calls a test for each file that matches a pattern.
 func Files(t *testing.T, pattern string, test func(t *testing.T, path, text string)) {
