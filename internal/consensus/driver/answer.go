@@ -16,7 +16,7 @@ func (d *Driver) answer(peer int, m *event.Message) {
 	unknown := d.unknownChains(peer, m.Tips)
 	list := d.eventsToAnswer(peer, m)
 	part := d.fitMessage(list)
-	if len(part) < len(list) && (unknown != members{} || part[0].handed.has(peer)) {
+	if len(part) < len(list) && (mayHaveSome(m.Tips, unknown, part) || part[0].handed.has(peer)) {
 		slices.SortFunc(list, d.byNeed)
 		part = d.fitMessage(list)
 		slices.SortFunc(part, byIndex)
@@ -65,6 +65,16 @@ func (d *Driver) creatorsOfUnknownTips(tips []event.Tip) (creators members) {
 		}
 	}
 	return creators
+}
+
+// mayHaveSome reports whether a peer may have some of the events, judging by its tips of the creators whose tips are all unknown here. Tips
+// that precede the events do not count. They are usual for a peer that lags, since this node first drops the events that all peers have.
+func mayHaveSome(tips []event.Tip, unknown members, events []*vertex) bool {
+	var highest [event.MaxMembers]uint64
+	for _, t := range tips {
+		highest[t.Creator] = max(highest[t.Creator], t.Seq)
+	}
+	return slices.ContainsFunc(events, func(v *vertex) bool { return unknown.has(v.event.Creator) && v.event.Seq <= highest[v.event.Creator] })
 }
 
 // byNeed sorts the events that the current request names first, from old to new, and then all other events, from new to old.

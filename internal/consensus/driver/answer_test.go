@@ -151,3 +151,30 @@ func TestOldCopyIsHandedAllOnce(t *testing.T) {
 		t.Errorf("it lacks %d of %d events, and was handed %d bytes, %d of them again", lacks, len(log), all, again)
 	}
 }
+
+// A node drops the events that all peers have, and with them the tips of a peer that lags. That peer still gets the oldest events first.
+// Otherwise they would overflow its buffer for waiting events, and be sent again and again.
+func TestDroppedTipsDoNotReverseAnswers(t *testing.T) {
+	c := startClusterWith(t, Config{Members: 4}, 5*ms)
+	var log []*event.Event
+	c.nodes[0].told = func(r Ready) { log = append(log, r.Persist...) }
+	for range 100 {
+		c.submit(1, 1)
+		c.run(30 * ms)
+	}
+	c = newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)
+	c.cut = []bool{false, true, true, false}
+	shared, ahead := log[:len(log)/10], c.nodes[0].window
+	replay(c.nodes[0], log)
+	replay(c.nodes[3], shared)
+	for _, e := range shared {
+		ahead.retire(ahead.byID[e.ID()])
+	}
+	ahead.old.list = slices.DeleteFunc(ahead.old.list, func(v *vertex) bool { return v.gone })
+	c.connect(0)
+	c.run(20e9)
+	_, again := c.nodes[0].Handed(3)
+	if lacks, dropped := c.lacks(log, 3, 0), c.nodes[3].Dropped(); lacks > 0 || dropped > 0 || again > 0 {
+		t.Errorf("it lacks %d of %d events, has dropped %d, and was handed %d bytes again", lacks, len(log), dropped, again)
+	}
+}
