@@ -41,6 +41,7 @@ type loop struct {
 	memory        driver.Memory  // whether this node has lost own events, as of the driver's last published status
 	ready         bool           // the field Ready of the driver's last published status
 
+	inputsRead      int64  // when readInputs last ran
 	checkpointed    int64  // when the last checkpoint was asked for
 	crowdingChecked int64  // when the loop last checked for peers on the same computer (watchCrowding)
 	joined          bool   // a peer connected in this iteration
@@ -117,6 +118,7 @@ func (l *loop) run(ctx context.Context) error {
 // readInputs gives the driver all input since the last iteration.
 func (l *loop) readInputs() {
 	now := l.node.cfg.Now()
+	l.notePause(now)
 	l.tick(now)
 	l.endOrphans()
 	l.resyncAfterMute(now)

@@ -93,6 +93,15 @@ func (l *loop) prove() {
 	l.peersChanged = false
 }
 
+// notePause revokes the proof if the loop has stood still for long, because the process was frozen or a write hung. The others may be far
+// ahead by now, although no connection has ended.
+func (l *loop) notePause(now int64) {
+	if due := l.driver.NextTick(); due != 0 && now-max(due, l.inputsRead) > readyPatience {
+		l.node.proof.revoke()
+	}
+	l.inputsRead = now
+}
+
 // oldestTransaction records since when a transaction has been the oldest in the pool.
 type oldestTransaction struct {
 	number uint64

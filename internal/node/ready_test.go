@@ -18,11 +18,13 @@ import (
 // mute is a network that drops its member's messages on command.
 type mute struct {
 	*network
-	on atomic.Bool
+	on   atomic.Bool
+	hang atomic.Int64 // how long the next Send holds up the node's loop, in ns
 }
 
 // Send implements node.Transport.
 func (m *mute) Send(to int, message *event.Message) bool {
+	time.Sleep(time.Duration(m.hang.Swap(0)))
 	return m.on.Load() || m.network.Send(to, message)
 }
 
@@ -121,6 +123,25 @@ func TestNotReadyWhenPeersStartAgain(t *testing.T) {
 		w.says("joining", 0)
 		w.silence(false, 2, 3)
 		w.ready(0, 1, 2, 3)
+	})
+}
+
+// TestNotReadyAfterAPause: a node that stood still may have missed much, so it is ready only when the others have ordered something for it.
+func TestNotReadyAfterAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWatched(t)
+		w.start(0, 1, 2, 3)
+		w.ready(0, 1, 2, 3)
+		time.Sleep(10 * time.Second)
+		w.silence(true, 0)
+		time.Sleep(time.Minute)
+		if is, why := w.members[0].node.Ready(); !is {
+			t.Fatalf("without a pause, the idle node says %q", why)
+		}
+		w.silent[0].hang.Store(int64(8 * time.Second))
+		w.says("joining", 0)
+		w.silence(false, 0)
+		w.ready(0)
 	})
 }
 
