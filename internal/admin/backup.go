@@ -65,7 +65,7 @@ func (s *stream) Write(b []byte) (int, error) {
 		writeHeader(s.to, http.StatusOK, backupMedia)
 	}
 	s.written += int64(len(b))
-	due := s.begun.Add(backupSlack + time.Duration(s.written)*time.Second/slowestBackup)
+	due := s.begun.Add(backupSlack + time.Duration(float64(s.written)/slowestBackup*float64(time.Second)))
 	if err := s.control.SetWriteDeadline(due); err != nil {
 		return 0, err
 	}

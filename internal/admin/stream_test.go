@@ -31,3 +31,14 @@ func TestBackupMustBeRead(t *testing.T) {
 		}
 	}
 }
+
+func TestALargeBackupHasTimeToo(t *testing.T) {
+	to := &deadlined{ResponseRecorder: httptest.NewRecorder()}
+	s := &stream{to: to, control: http.NewResponseController(to), written: 1<<40 - 1}
+	if _, err := s.Write([]byte{0}); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := to.until.Sub(s.begun), backupSlack+1<<20*time.Second; got != want {
+		t.Errorf("1 TiB may take %v, want %v", got, want)
+	}
+}
