@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foxmq/foxmq/internal/client/bench"
+	"github.com/foxmq/foxmq/internal/util/buildinfo"
 )
 
 const benchLong = `Measure throughput, latency and resource use on loopback, with a built-in load generator. Each run starts a
@@ -95,7 +96,7 @@ func (b *benchmark) run(ctx context.Context) error {
 	runtime.LockOSThread() // Linux kills a child when the thread that started it ends
 	defer runtime.UnlockOSThread()
 	fmt.Fprintf(b.out, "foxmq %s, %s/%s, %d processors; %d rounds of %v\n\n",
-		version, runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), b.rounds, b.duration)
+		buildinfo.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), b.rounds, b.duration)
 	report, err := bench.Run(ctx, bench.Config{
 		Targets: targets, Workloads: workloads,
 		Rounds: b.rounds, Warmup: b.warmup, Duration: b.duration,

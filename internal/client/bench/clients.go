@@ -69,7 +69,7 @@ func (p *publisher) publish() {
 // keepPace waits until message number seq is due. A publisher that is behind schedule does not wait, so that it keeps the average rate.
 func (p *publisher) keepPace(start time.Time, seq uint64) {
 	w := p.run.workload
-	due := time.Duration(seq) * time.Second * time.Duration(w.Publishers) / time.Duration(w.Rate)
+	due := time.Duration(float64(seq) * float64(w.Publishers) / float64(w.Rate) * float64(time.Second))
 	time.Sleep(due - time.Since(start))
 }
 
