@@ -132,7 +132,7 @@ func (i *instance) connectParts() error {
 		Absent: i.node.Absent, Questions: i.members, Listen: listen, Log: i.log.Named("gossip"),
 	})
 	if err != nil {
-		return listener.ExplainInUse(err, "cluster-addr")
+		return err
 	}
 	if i.broker, err = broker.New(i.brokerConfig()); err != nil {
 		return err

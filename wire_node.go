@@ -18,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
@@ -192,7 +193,7 @@ func (p *peers) run(ctx context.Context) error {
 	for {
 		err := p.Run(ctx)
 		if !errors.Is(err, gossip.ErrSocket) || p.id.Peers() {
-			return err
+			return listener.ExplainInUse(err, "cluster-addr")
 		}
 		p.log.Error("cannot listen for newcomers; retrying", zap.Error(err), zap.String("hint", "--cluster-addr says where"))
 		if !pace.Sleep(ctx, listenRetry) {
