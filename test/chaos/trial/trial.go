@@ -57,9 +57,8 @@ type Trial struct {
 func Start(t testing.TB, config Config) *Trial {
 	t.Helper()
 	config.Nodes = cmp.Or(config.Nodes, 4)
-	if config.Publishers == 0 {
-		config.Publishers, config.Subscribers, config.Pace = 8, 6, 40*time.Millisecond
-	}
+	config.Publishers, config.Subscribers = cmp.Or(config.Publishers, 8), cmp.Or(config.Subscribers, 6)
+	config.Pace = cmp.Or(config.Pace, 40*time.Millisecond)
 	if config.Hop == 0 && !config.Stay {
 		config.Hop = 10 * time.Second
 	}
