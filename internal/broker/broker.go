@@ -39,7 +39,6 @@ type Broker struct {
 	queued     queueTotal
 	throttle   throttle.Throttle // limits the processor time of clients that read the history
 	turns      *fair.Turns       // limits how many readers handle packets at a time
-	releases   *fair.Semaphore   // limits the claims that End commands in the stream release; see mostReleases
 	arrivals   *netio.Arrivals
 	calls      *hookcall.Watcher
 	proof      claimProof
@@ -65,7 +64,6 @@ func New(config Config) (*Broker, error) {
 		arrivals: netio.NewArrivals(), usersChanged: pace.NewSignal(),
 	}
 	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
-	b.releases = fair.NewSemaphore(mostReleases, 0)
 	b.calls = hookcall.NewWatcher(config.Readers)
 	b.queued.limit, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*sharedBody{}
 	b.proof.wanted, b.proof.untold = pace.NewSignal(), map[*claim]*client{}

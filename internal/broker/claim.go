@@ -240,21 +240,3 @@ func (c *client) closure() *replica.Closure {
 	}
 	return report
 }
-
-// An End command is small, but takes the state machine as long as its connection has claims. So the End commands of connections that hold
-// more than fewClaims names enter the stream only up to mostReleases names at a time, and other clients' commands go between them.
-const fewClaims, mostReleases = 16, 512
-
-// awaitRelease waits until the connection's End command may be submitted, and returns what it has taken of Broker.releases. It does not wait
-// if the End keeps a will from being published, because the client's next CONNECT must not overtake it.
-func (c *client) awaitRelease(publishWill bool) int64 {
-	all := c.claiming.Load()
-	if all == nil || c.endMatters && !publishWill {
-		return 0
-	}
-	names := min(int64(all.held.Load()), mostReleases)
-	if names <= fewClaims || c.broker.releases.Acquire(c.broker.quit, c.streamKey, names) != nil {
-		return 0
-	}
-	return names
-}

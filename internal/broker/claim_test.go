@@ -105,45 +105,6 @@ func TestAClientThatLeavesPassesItsNameOnAtOnce(t *testing.T) {
 	}
 }
 
-// Other clients' commands must not queue behind the release of very many claims. A client with few claims is not held back, nor one whose
-// will must not be published.
-func TestManyClaimsAreReleasedInTurn(t *testing.T) {
-	playAgreement(t, broker.Config{}, func(k *kit) {
-		hold := func(id string, change ...func(*mqtt.Connect)) *peer {
-			p := k.join(id, mqtt.V5, append(change, aliveFor(10))...)
-			for i := range 200 {
-				p.claim(fmt.Sprint(id, "/", i))
-			}
-			return p
-		}
-		expect := func(ends, held int) {
-			t.Helper()
-			k.settle()
-			gotEnds, gotHeld := 0, 0
-			k.stream.set(func() { gotEnds = len(k.stream.waiting) })
-			_ = k.stream.Do(func(m *replica.Machine) { gotHeld = m.Counts().ClaimsHeld })
-			if gotEnds != ends || gotHeld != held {
-				t.Errorf("%d commands wait and %d claims are held, want %d and %d", gotEnds, gotHeld, ends, held)
-			}
-		}
-		holder, next := k.inLine(mqtt.V5)
-		crowd := []*peer{hold("a"), hold("b"), hold("c"), hold("d"), hold("e")}
-		polite := hold("polite", func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "t"} })
-		expect(0, 1201)
-		k.stream.freeze()
-		for _, p := range crowd {
-			p.hangUp()
-		}
-		expect(2, 1201)
-		holder.hangUp()
-		polite.send(&mqtt.Disconnect{})
-		expect(4, 1201)
-		k.stream.resume()
-		expect(0, 1)
-		next.hears(held)
-	})
-}
-
 func TestTheNextHolderHearsTheWillFirst(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {
 		holder, next := k.inLine(mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "t", Payload: []byte("will")} })

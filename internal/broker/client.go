@@ -57,11 +57,12 @@ type client struct {
 	login            Login       // nil if the login cannot be revoked (a login by certificate, or by a hook without an Account)
 	expires          *time.Timer // ends the connection when the login expires; nil if it never does
 	rights           Authorizer
-	maxPacket        int    // the client's Maximum Packet Size; 0 means no limit
-	expiry           uint32 // the granted session expiry interval, in seconds
-	mayExtendSession bool   // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
-	endMatters       bool   // the client has a will, or a session that may outlive the connection
-	askedKeepAlive   uint16 // seconds, as in CONNECT
+	maxPacket        int        // the client's Maximum Packet Size; 0 means no limit
+	expiry           uint32     // the granted session expiry interval, in seconds
+	mayExtendSession bool       // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
+	endMatters       bool       // the client has a will, or a session that may outlive the connection
+	askedKeepAlive   uint16     // seconds, as in CONNECT
+	endWaiter        *endWaiter // set if endMatters
 	limits           session.Limits
 
 	info     *ClientInfo // passed to hooks; nil if there are none
@@ -86,7 +87,6 @@ type client struct {
 	handshake handshake
 	publisher publisher
 	releaser  releaser
-	endWaiter endWaiter
 
 	backlog backlog
 	source  netio.Source

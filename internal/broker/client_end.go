@@ -133,8 +133,8 @@ func (c *client) submitEnd(publishWill bool) bool {
 		return false
 	}
 	cmd, token := c.endCommand(publishWill), replica.Token{}
-	if c.endWaiter.releases = c.awaitRelease(publishWill); c.endMatters || c.endWaiter.releases > 0 {
-		token = replica.Token{Owner: &c.endWaiter}
+	if c.endMatters {
+		token = replica.Token{Owner: c.endWaiter}
 	}
 	// Submit fails only if the node or the broker stops. In that case the node tells the cluster at its next start that all its earlier
 	// connections have ended.
@@ -165,10 +165,7 @@ func (c *client) drainInput() {
 const orderTimeout = 5 * time.Second
 
 // endWaiter receives the result of a connection's End command, and then closes the channel ordered.
-type endWaiter struct {
-	ordered  chan struct{} // nil unless client.endMatters
-	releases int64         // what the command has taken of Broker.releases
-}
+type endWaiter struct{ ordered chan struct{} }
 
 // awaitOrder waits until the connection's End command is ordered, if the client has a will or a persistent session. A client that waits for
 // the broker to close the connection then finds its session up to date on any other node.

@@ -253,7 +253,7 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	c.outbox.aliases.Max = min(int(p.TopicAliasMaximum), config.MaxTopicAliases)
 	h.clean, c.expiry, c.mayExtendSession = p.CleanStart, h.grantedExpiry(p), p.SessionExpiry > 0
 	if c.endMatters = p.Will != nil || c.expiry > 0; c.endMatters {
-		c.endWaiter.ordered = make(chan struct{})
+		c.endWaiter = &endWaiter{ordered: make(chan struct{})}
 	}
 	h.connack = h.buildConnack(p, keepAlive)
 }

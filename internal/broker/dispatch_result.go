@@ -128,12 +128,7 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 
 func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	if g.releases > 0 {
-		d.broker.releases.Release(g.releases)
-	}
-	if g.ordered != nil {
-		close(g.ordered)
-	}
+	close(g.ordered)
 }
 
 // applied passes the result to the waiting caller. Of the result's effects, the last is the one that the command itself has caused.
