@@ -3,10 +3,13 @@ package main
 import (
 	"bytes"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // endless is an input without an end, and without an end of a line.
@@ -64,4 +67,17 @@ func TestEveryFileHasALimit(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestATakenClusterPortIsExplained(t *testing.T) {
+	taken, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	t.Chdir(t.TempDir())
+	addr := taken.LocalAddr().String()
+	expectTyped(t, "address-book from-list -O . "+addr+" "+kit.FreeAddr(t, "udp"), exitOK, "")
+	expectTyped(t, "run . --secret-key-file key_0.pem -L 127.0.0.1:0 --admin-addr 127.0.0.1:0 --allow-anonymous-login -C "+addr, 1,
+		"choose another port with --cluster-addr")
 }

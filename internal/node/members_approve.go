@@ -139,12 +139,12 @@ func (s *switcher) admitLearners() {
 	}
 }
 
-// askLearner asks one of the learners for links while this node has no quorum. If it has missed the switch to their list, and the other
-// members have left, nobody else can tell it.
+// askLearner asks one of the learners for links while this node has no quorum and knows no link. If it has missed the switch to their list,
+// and the other members have left, nobody else can tell it.
 func (s *switcher) askLearner(ctx context.Context) {
 	n, r := s.node, s.node.peerSet.Load()
-	stuck := int(n.connected.Load())+1 < n.quorum && len(n.links.known()) == 0
-	if first := r.Members + r.Former; stuck && len(r.admitted) > 0 && len(r.Peers) > first {
+	cutOff := int(n.connected.Load())+1 < n.quorum && len(n.links.known()) == 0
+	if first := r.Members + r.Former; cutOff && len(r.admitted) > 0 && len(r.Peers) > first {
 		n.links.ask(ctx, s.learners, first+rand.IntN(len(r.Peers)-first))
 	}
 }

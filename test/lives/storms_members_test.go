@@ -57,6 +57,7 @@ func (s *storm) missChange() {
 	old := s.present()
 	stays, join := old[0], []membership.Member{s.newMember(), s.newMember(), s.newMember()}
 	approves, first := s.rng.IntN(3) > 0, s.list.Number == 1
+	s.rescued = false
 	s.change(s.nextList(membership.Numbers(s.list.Members[1:]), join), trouble{latest: 3 * time.Second, disturb: func(*storm, []*host) {
 		s.running.Go(func() {
 			defer stays.lock()()

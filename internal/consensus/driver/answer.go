@@ -9,7 +9,7 @@ import (
 // answer sends the events that a peer requested, plus any of their ancestors that the peer is not known to have, parents first.
 //
 // If that is too much for one message, the oldest events are sent, because the peer can insert them at once. But the peer may already have
-// those old events if it reported tips (its newest events of each creator) that are unknown here, or if it repeats its request after
+// those old events if it reported later tips (its newest events of each creator) that are unknown here, or if it repeats its request after
 // receiving them. It would then get the same events again and again. So in these two cases the peer gets the requested events, which it
 // certainly lacks, and their nearest ancestors.
 func (d *Driver) answer(peer int, m *event.Message) {
