@@ -94,7 +94,7 @@ func (b *Bridges) checkResend(p *spec.Plan, l *deadLetter, id string, backlog in
 	expired := l.Message.HasExpiry && !l.Time.IsZero() && time.Since(l.Time) >= time.Duration(l.Message.Expiry)*time.Second
 	return cmp.Or(
 		connector.Want(slices.Contains(p.Events, l.Event) || l.Event == "" && p.Match(l.Message.Topic) != nil, "no rule of the bridge sends it"),
-		connector.Want(!b.cfg.History.Erased(history.MessageID{Index: record.Index, Number: record.Number}), "it was erased"),
+		connector.Want(!b.cfg.History.Erased(history.MessageID{Index: record.Index, Number: record.Number}), "the original message was erased from the history"),
 		connector.Want(!expired || p.MQTT == nil && !p.Traits.Replies, "it has expired"),
 		connector.Want(backlog < p.Limit.Bytes()/2, "the backlog is at half of its limit; try again when it is smaller"),
 	)
@@ -110,17 +110,18 @@ func (b *Bridges) republish(p *spec.Plan, l *deadLetter, to string) (m replica.M
 	}
 	switch m.Topic = to; {
 	case l.Cut:
-		return m, errors.New("only a part of the message was kept")
+		return m, errors.New("only a part of the message was kept when it was set aside, so it cannot be published")
 	case to == "" || to[0] == '$':
 		return m, errors.New("no rule gives it a topic that does not begin with $; change the rule, or name a topic")
 	case b.refuses(to, nil):
-		return m, fmt.Errorf("a bridge that sends %.100q is at its limit", to)
+		return m, fmt.Errorf("a bridge that forwards the topic %.100q has a full backlog; try again later", to)
 	}
 	return m, b.cfg.Stream.Check(&m)
 }
 
-// unwrap undoes the wrapping of Resend, which puts an outgoing dead letter back into the stream under a special topic. For such an item of
-// this bridge it returns the original message and time, for one of another bridge an erased item, and any other item unchanged.
+// unwrap undoes the wrapping of Resend, which puts an outgoing dead letter back into the stream under a special topic. If the dead letter is
+// this bridge's, it returns the original message and time. If it is another bridge's, it returns an item marked Erased, which callers skip.
+// It returns other items unchanged.
 func (o *owner) unwrap(item *leaf.Item, at int64) (*leaf.Item, int64) {
 	name, resent := strings.CutPrefix(item.Topic, replica.ResendPrefix)
 	if !resent {

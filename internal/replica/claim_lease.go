@@ -3,6 +3,7 @@ package replica
 import "time"
 
 // A name stays vacant until its last holder must have noticed the end of its connection (docs/internals/decisions/0014-claims.md).
+// Meanwhile the holder's ticket, its entry in the waiting line for the name, has lapsed: it stays first, so that nobody else gets the name.
 
 const (
 	// LeaseProperty is the user property of SUBSCRIBE that sets the lease of its claims.
@@ -10,8 +11,8 @@ const (
 	// MaxLease is the longest lease. It exceeds twice the longest keep alive.
 	MaxLease = 48 * time.Hour
 
-	// ClaimProofPeriod is how long a node may serve holders without a new proof that it still belongs to the cluster. A node that is cut off
-	// does not learn that the state machine has ended a connection, so the name stays vacant for this period in addition to the lease.
+	// ClaimProofPeriod is how long a node may serve holders after it submitted a command that it has since applied, which proves that it was
+	// not cut off. A node that is cut off does not learn that a connection was ended, so the name stays vacant this long plus the lease.
 	ClaimProofPeriod = 5 * time.Second
 
 	// expireMost is how many lapsed tickets one transaction removes at most.
@@ -37,13 +38,14 @@ func (t *ticket) Before(other *ticket) bool {
 	return t.until < other.until || t.until == other.until && t.serial < other.serial
 }
 
-// surelyAfter returns a time on the running clock that is at least the given duration away, even if consensus time jumps forward once.
+// surelyAfter returns a deadline at least d from now on the running clock, which is consensus time without the periods in which the cluster
+// could not order. It adds a margin for the most that one jump of consensus time can advance that clock.
 func (m *Machine) surelyAfter(d time.Duration) int64 {
 	wait := int64(d) + beatSlack
 	return m.running.now + wait + min(max(wait/(beatsToDeadline-1), shortestBeat), longestBeat)
 }
 
-// lapseClaims takes an ending connection out of all lines. The names that it holds become vacant.
+// lapseClaims is called when a connection ends. The connection stops waiting for names, and those that it holds become vacant.
 func (m *Machine) lapseClaims(s *session) {
 	c := m.claimantOf(s)
 	if c == nil {
@@ -61,7 +63,7 @@ func (m *Machine) lapseClaims(s *session) {
 	}
 }
 
-// keepVacant sets the time until which a ticket keeps its name vacant.
+// keepVacant sets the time until which nobody else can get the name that t held.
 func (m *Machine) keepVacant(t *ticket, until int64) {
 	if t.until != 0 {
 		m.claims.lapsed.Remove(t.heapIndex)
@@ -71,7 +73,7 @@ func (m *Machine) keepVacant(t *ticket, until int64) {
 	m.changes.touch(t)
 }
 
-// noteClosure shortens the vacancy of an ended connection's names according to the End's Closure. It reports whether there were any.
+// noteClosure uses the Closure in an End command to free the connection's names sooner. It returns false without a Closure or claims.
 func (m *Machine) noteClosure(e *End, res *Result) bool {
 	c := m.members.nodes[res.Node].claimants[e.Connection]
 	if c == nil || e.Closure == nil {
@@ -91,7 +93,7 @@ func (m *Machine) noteClosure(e *End, res *Result) bool {
 	return true
 }
 
-// due returns the deadline that claims report to the running clock.
+// due returns the earliest time, on the running clock, at which a vacant name is freed, or noDeadline.
 func (all *claimTable) due() int64 {
 	if len(all.lapsed) == 0 {
 		return noDeadline
@@ -99,7 +101,7 @@ func (all *claimTable) due() int64 {
 	return all.lapsed[0].until
 }
 
-// expireClaims removes the lapsed tickets whose time is over.
+// expireClaims frees the names that have been vacant for long enough, by removing their lapsed tickets.
 func (m *Machine) expireClaims() {
 	for left := expireMost; left > 0 && m.claims.due() <= m.running.now; left-- {
 		m.removeTicket(m.claims.lapsed[0])

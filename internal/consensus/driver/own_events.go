@@ -86,8 +86,8 @@ func (d *Driver) stranded() bool {
 // creating events.
 //
 // An own event that this process did not create does not prove that a second process runs. An earlier run may have created it, the node may
-// have lost it through a restored backup or a power failure, and the only peer that has it may have returned late. The round and the run
-// number (incarnation) in the event cannot tell the two cases apart, because a lost event may be ahead of everything that other nodes know.
+// have lost it through a restored backup or a power failure, and the only peer that has it may have returned late. A high round or run
+// number (incarnation) in the event proves nothing either: a lost event may have higher ones than all that this node has seen since.
 // So one of these is required as proof:
 //
 //   - The event descends from one that this process created. It was then created while this process ran, as an earlier run's

@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-// Fame is the result of the election for a witness of the pending round. docs/internals/consensus.md, section Fame, defines this file's terms.
+// Fame is the result of the election for a witness of the pending round. The sections Seeing and Fame of
+// docs/internals/consensus.md define this file's terms.
 type Fame int
 
 // Results of an election.
@@ -110,8 +111,8 @@ func (o *Oracle) unanimous(last, c *vertex) Fame {
 	return Undecided
 }
 
-// tally counts the votes of the witnesses, one round below v, that firstWitness(v) strongly sees. It does not use the witnesses that v
-// itself strongly sees: with forks, those may be different ones.
+// tally counts the votes of the witnesses, one round below v, that firstWitness(v) strongly sees, that is, sees through events of a
+// supermajority. firstWitness(v) is v or the ancestor with which v's round began. With forks, v itself may strongly see other witnesses.
 func (o *Oracle) tally(v, c *vertex) (yes, no int) {
 	for _, w := range firstWitness(v).stronglySees {
 		switch {
@@ -166,8 +167,8 @@ func firstVote(v, c *vertex) bool {
 	return sees(v, c)
 }
 
-// sees reports whether v sees c; it does not if it sees no witness of c's creator and round, or another one. If v sees that creator's
-// witness of a later round, the search goes back through the creator's earlier events.
+// sees reports whether the witness c is an ancestor of v. If c's creator has forked, c must be on the one branch that v follows. The search
+// goes back along that branch to c's round.
 func sees(v, c *vertex) bool {
 	w := firstSee(v, c.Creator)
 	for w != nil && w.round > c.round {
