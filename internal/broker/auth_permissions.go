@@ -96,8 +96,8 @@ func (c *client) recheckLogin() {
 	}
 }
 
-// leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their messages go to
-// other members instead of being lost. It disconnects the client if a claim is no longer permitted.
+// leaveGroups removes the client's shared subscriptions that are no longer permitted, so that their messages go to the other subscribers
+// instead of being lost. It disconnects the client if a claim is no longer permitted.
 func (c *client) leaveGroups() {
 	var denied []string
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
@@ -153,7 +153,7 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	if !strings.HasPrefix(name, topic.ProgramPrefix) {
 		return true
 	}
-	if topic.IsNotice(name) { // a real notice does not come through here
+	if topic.IsNotice(name) { // a client's message from before the topic was reserved; the broker's own notices skip this check
 		return !c.broker.hasShares()
 	}
 	if !strings.HasPrefix(name, replica.RefusedPrefix) {

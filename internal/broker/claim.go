@@ -17,10 +17,11 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// The state machine keeps the lines for claims. The broker checks a client's request, tells the client whether it waits or holds, and
-// reports how its connection has ended.
+// For each claimed name, the state machine keeps a line: the holder, and the connections that wait for it. The broker checks a client's
+// request, tells the client whether it waits or holds (in a notice; see notice.go), and tells the cluster how its connection has ended.
 
-// programLease is the lease of an embedding program's client that has no keep alive. Such a client notices at once that it is closed.
+// A claim's lease is how long its holder may take to notice that its connection has ended; the name stays vacant meanwhile. programLease is
+// the lease of an embedding program's client that has no keep alive. It is short, because such a client notices at once.
 const programLease = 2 * time.Second
 
 // These errors say why a client cannot claim a name.
@@ -103,7 +104,7 @@ func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 	}
 	switch {
 	case lease.Fixed:
-	case c.askedKeepAlive > 0: // the granted one is never longer, and some libraries ignore it
+	case c.askedKeepAlive > 0: // not the granted keep alive: that is never longer, and some libraries keep to their own
 		lease.Length = 2 * time.Duration(c.askedKeepAlive) * time.Second
 	case c.program != nil:
 		lease = replica.Lease{Length: programLease, Fixed: true}
@@ -113,7 +114,8 @@ func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 	return lease, err
 }
 
-// forgetLeft forgets the claims that clients have unsubscribed from. It must run before UNSUBACK is queued, because that overtakes notices.
+// forgetLeft forgets the claims that clients have unsubscribed from. It must run before UNSUBACK is queued: UNSUBACK overtakes queued
+// notices, which must not be sent after it.
 func (d *dispatcher) forgetLeft(r *replica.Result) {
 	for i := range r.Claims {
 		e := &r.Claims[i]
@@ -167,8 +169,8 @@ func (d *dispatcher) joined(c *client, e *replica.ClaimEvent) {
 	}
 }
 
-// tellClaim tells a client that it waits for a name, or holds it. If the node's proof is old, the cluster may have ended the connection
-// since, so the notice "held" waits for the next proof.
+// tellClaim tells a client that it waits for a name, or holds it. If this node has not proved lately that it is in touch with the cluster
+// (claim_proof.go), the cluster may have ended the connection, so the notice "held" waits for the next proof.
 func (d *dispatcher) tellClaim(c *client, k *claim) {
 	notice := ClaimNotice{State: "waiting", Name: k.name}
 	if k.token != 0 {

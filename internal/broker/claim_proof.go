@@ -15,19 +15,20 @@ import (
 )
 
 // A node that is cut off does not learn that the cluster has ended its clients' connections. So while they have claims, it keeps proving
-// that it still belongs to the cluster: it submits a command, and applies it. If it cannot, it closes the holders' connections before
-// replica.ClaimProofPeriod is over (docs/internals/decisions/0014-claims.md). The age of a proof counts from the submission of its command.
+// that it still belongs to the cluster: a proof is a command that it has submitted and then applied. Without a new proof, it closes the
+// holders' connections before replica.ClaimProofPeriod is over (docs/internals/decisions/0014-claims.md). The age of a proof counts from
+// the submission of its command.
 const (
 	proofEvery    = time.Second
 	proofCheck    = 250 * time.Millisecond                  // how often the age of the proof is checked
 	proofLasts    = replica.ClaimProofPeriod - 2*proofCheck // holders are closed at this age
-	proofForGrant = proofLasts - proofEvery                 // no client is told that it holds a name after this age
+	proofForGrant = proofLasts - proofEvery                 // with an older proof, no client is told that it holds a name
 	maxProofs     = int32(proofLasts / proofEvery)          // commands that may be under way at a time
 )
 
 // claimProof is the state of a node's proofs.
 type claimProof struct {
-	submitted atomic.Pointer[time.Time] // of the newest proof; nil before the first; only the apply goroutine writes it
+	submitted atomic.Pointer[time.Time] // when the newest proof was submitted, or nil; written by the apply goroutine
 	claims    atomic.Int64              // the claims that this node's clients hold or wait for
 	wanted    pace.Signal               // raised when claims rises above 0
 	untold    map[*claim]*client        // claims whose notice "held" waits for a proof; owned by the apply goroutine

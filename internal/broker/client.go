@@ -73,7 +73,7 @@ type client struct {
 	gapless         atomic.Bool // the client reads the history and must miss nothing: a full queue disconnects it, even at QoS 0
 	isWorker        atomic.Bool // the client has received jobs from a work queue
 	checkDeliveries atomic.Bool // a subscription may match forbidden topics, so each delivery is checked
-	wantsSenders    atomic.Bool // the connection, or the session that it has resumed, has asked for senders
+	wantsSenders    atomic.Bool // the connection or its resumed session has asked who published each message
 
 	claiming atomic.Pointer[claiming] // nil until the client subscribes to a claim
 

@@ -125,7 +125,7 @@ func (c *client) reason(err error) mqtt.ReasonCode {
 // to other nodes yet and the client has submitted no other command, the CONNECT is withdrawn instead.
 func (c *client) submitEnd(publishWill bool) bool {
 	c.awaitBacklog(0)
-	if !c.announced.Load() || c.endedInStream.Load() && c.claiming.Load() == nil { // the End shortens the time for which names stay vacant
+	if !c.announced.Load() || c.endedInStream.Load() && c.claiming.Load() == nil { // after a claim, End frees the name sooner
 		return false
 	}
 	stream := c.broker.config.Stream

@@ -31,7 +31,7 @@ const programIDs = topic.ProgramPrefix
 // goroutine), and must not block. For an ordered message, code is the reason code of its PUBACK, and index and time are the same on all
 // nodes. For a refused message, which will never be ordered, code is 0x80 or above, and index and time are zero. A repeated PUBLISH at QoS
 // 2 gets Success, also with zero index and time. If the node stops first, Ordered is not called. A message that repeats an earlier one's
-// ID (foxmq-once) gets Success and the position of the earlier one. For a refused message with instructions, the optional method
+// user property foxmq-once gets Success and the position of the earlier one. For a refused message with instructions, the optional method
 //
 //	Explained(reason string, properties mqtt.UserProperties)
 //

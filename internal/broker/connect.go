@@ -134,7 +134,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 	return h.openQuota()
 }
 
-// checkWill checks the will as if it were a PUBLISH. If the will is not permitted, it either fails or removes the will; see dropsWill.
+// checkWill checks the will as if it were a PUBLISH. A will that is not permitted is an error, unless dropsWill removes it.
 func (h *handshake) checkWill(p *mqtt.Connect) error {
 	w := p.Will
 	if w == nil {

@@ -16,8 +16,8 @@ type dispatcher struct {
 	trie   topic.Trie[*client, subscription]
 	byID   map[string]*client // the connected clients
 
-	watches topic.Trie[*client, subscription] // subscriptions to holders and presence
-	updates map[*client][]update              // what the current transaction has for them
+	watches topic.Trie[*client, subscription] // subscriptions to $foxmq/holder/ and $foxmq/presence/
+	updates map[*client][]update              // the current transaction's changes, by client in watches
 
 	leaving  map[string]chan struct{} // by client id: closed when that client's connection to another node ends
 	progress progressClients
@@ -50,7 +50,7 @@ type routes struct {
 	name          replica.Conn            // the connection's name in the state machine; zero until the CONNECT is applied
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; not yet in the map above
-	snapshots     int32                   // chunks of snapshots that wait for their markers; meanwhile no message may be left out
+	snapshots     int32                   // unfinished snapshots (subscribe_snapshot.go); while above 0, no message may be dropped
 	readsHistory  bool                    // a historyReader is running
 	woken         bool                    // the client is in dispatcher.woken
 	hit           hit
@@ -257,7 +257,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 	var positioned []byte // the message's properties with its position added
 	for _, c := range d.hits {
 		h := &c.routes.hit
-		if h.gotEarly && c.routes.snapshots == 0 { // a snapshot needs the message in its place
+		if h.gotEarly && c.routes.snapshots == 0 { // during a snapshot, the client needs the ordered copy too
 			continue
 		}
 		var properties []byte
@@ -320,11 +320,12 @@ func (d *dispatcher) wakeAll() {
 	d.traced = trace.Publication{}
 }
 
-// streamClock pairs the latest consensus time with the time on the broker's clock when that result arrived. Consensus time stands still
-// while the cluster is idle, so the broker's clock measures the time since then (docs/reference/semantics.md, "Time").
+// streamClock pairs the latest result's time (consensus time less long outages) with the time on the broker's clock when that result
+// arrived. Consensus time stands still while the cluster is idle, so the broker's clock measures the time since then
+// (docs/reference/semantics.md, "Time").
 type streamClock struct{ time, elapsed int64 }
 
-// expires returns when a message expires on the broker's clock, or 0 for never. The argument ordered is the message's consensus time.
+// expires returns when a message expires on the broker's clock, or 0 for never. The argument ordered is the message's Result.Time.
 func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 	if !m.HasExpiry {
 		return 0

@@ -61,7 +61,7 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 func (d *dispatcher) deliveryEntry(c *client, delivery *replica.Delivery, now int64) session.Entry[outgoing] {
 	m := delivery.Message
 	expires := d.clock.expires(m, delivery.Time, now)
-	sender := delivery.Sender || m.Direct && c.wantsSenders.Load() // a direct message has no subscription that could ask
+	sender := delivery.Sender || m.Direct && c.wantsSenders.Load() // no subscription can ask for a direct message's sender
 	e := entry(outgoing{message: m, extras: extrasOf(delivery, sender)}, delivery.QoS, expires)
 	e.Retain = delivery.Retain
 	e.Number, e.Numbered = delivery.Number, delivery.QoS > 0

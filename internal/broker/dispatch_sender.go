@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// A SUBSCRIBE with the user property senderProperty gets each message with the other two.
+// If a SUBSCRIBE has the user property senderProperty, its messages name their publisher in senderUserProperty and senderClientProperty.
 const (
 	senderProperty       = "foxmq-sender"
 	senderUserProperty   = "foxmq-sender-user"
@@ -19,8 +19,8 @@ const (
 
 // withSender returns the properties of a message as the client is to get them. If named is true, they name the message's sender.
 //
-// A client cannot tell by which subscription a message has come, or when it was queued. So the publisher's own properties of these names
-// are removed from all messages once the client has asked for any senders, and from direct messages, which may precede its SUBSCRIBE.
+// A publisher could forge these two properties, and a client cannot tell which subscription a message came by. So once the client has asked
+// for senders, the publisher's copies are removed from all its messages. Direct messages always lose them: they may precede the SUBSCRIBE.
 func (c *client) withSender(properties []byte, m *replica.Message, named bool) []byte {
 	if (named || m.Direct || c.wantsSenders.Load()) && bytes.Contains(properties, []byte(senderProperty)) && c.broker.hasShares() {
 		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool { return name == senderUserProperty || name == senderClientProperty })

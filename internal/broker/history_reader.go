@@ -39,7 +39,7 @@ type historyReader struct {
 	reading replica.Reading // the subscriptions for which batch was read
 	version uint64          // the state machine's version number of a persistent session's subscriptions
 	begun   bool            // every subscription's start position has been reached by the stream
-	now     int64           // the current consensus time, for the expiry of messages
+	now     int64           // the current consensus time less long outages, for the expiry of messages
 
 	reader     *history.Reader // nil if the next call of step must open a new reader
 	passed     int64           // consensus time of the last index that was scanned

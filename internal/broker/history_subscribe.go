@@ -148,7 +148,8 @@ func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 }
 
 // followRestore handles a cluster that was restored from a backup, and so reuses old indexes for new messages. If the restore happened
-// after the client learned its position, the client would miss messages, so the position is replaced by a start time just after seen.
+// after the client learned its position, the client would miss messages, so *from becomes a start time just after `seen`, the consensus
+// time that the client got with the position.
 func followRestore(store *history.Store, from *replica.Start, seen string) error {
 	at, err := time.Parse(time.RFC3339Nano, seen)
 	if err != nil || from.Index < 2 {

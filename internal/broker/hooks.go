@@ -105,7 +105,7 @@ func (c *client) callPublishHook(m *replica.Message) error {
 	if len(m.Properties) > 0 && !mqtt.CheckForward(m.Properties) || !mqtt.FitsPayload(m.Properties, m.Payload) {
 		return c.invalidHookResult("publish", "properties")
 	}
-	if len(replica.WithoutInstructions(m.Properties)) != len(m.Properties) { // they would be neither followed nor removed
+	if len(replica.WithoutInstructions(m.Properties)) != len(m.Properties) { // too late: instructions are read before the hook
 		return c.invalidHookResult("publish", "instructions")
 	}
 	if messageSize(m) > c.initialLimits.MaxPacketSize {

@@ -75,7 +75,7 @@ func (q *request) checkNotice(s *mqtt.Subscription) (code mqtt.ReasonCode, decid
 	case filter != s.Filter:
 		return q.refusal(mqtt.TopicFilterInvalid, errSharedNotice), true
 	}
-	// These two come without a subscription, but some libraries pass a message on only if they have one.
+	// Results and snapshot markers are sent without a subscription. Grant one anyway: some libraries drop messages that match none.
 	return mqtt.ReasonCode(s.QoS), filter == topic.Result || filter == topic.Snapshot
 }
 

@@ -22,8 +22,8 @@ type entryExtras struct {
 	properties []byte   // if not nil, sent instead of the message's properties
 	replay     *replay  // set only in the placeholder for retained messages; see replay
 	trace      *trace.Delivery
-	sender     bool   // the message is sent with its sender; see withSender
-	notice     bool   // the message must not be dropped; see tell
+	sender     bool   // user properties name the message's publisher; see withSender
+	notice     bool   // a message from the cluster itself, which must not be dropped; see notice.go
 	claim      *claim // the claim that a notice is about, if any
 }
 

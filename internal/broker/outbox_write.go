@@ -119,7 +119,7 @@ func (o *outbox) gather(out *output) bool {
 // send writes what was gathered in as few system calls as possible.
 func (o *outbox) send(out *output) error {
 	c := o.client
-	if c.closeUnproven() { // after a freeze, even a PINGRESP would prolong the client's belief that it holds a name
+	if c.closeUnproven() { // the client may have lost a claim while this node was frozen; even a PINGRESP would tell it that all is well
 		return nil
 	}
 	sent := uint64(0)

@@ -20,7 +20,7 @@ import (
 type publisher struct {
 	client     *client
 	unapplied  atomic.Int32   // publishes that are submitted or wait to be, and have no result yet
-	snapshots  atomic.Int32   // size of the local snapshots that wait to be ordered
+	snapshots  atomic.Int32   // bytes of local subscriptions with foxmq-snapshot that wait to be ordered
 	caughtUp   pace.Signal    // raised when unapplied falls to 0, and when a snapshot is ordered
 	unreleased *unreleasedIDs // nil unless a resumed session awaits PUBRELs; set before the client is admitted
 
@@ -92,7 +92,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	switch {
 	case bad != nil:
 		in := instructedBy(token)
-		in.Once, in.verdict.reason = "", bad.Error() // a value that does not parse is refused even in a repetition
+		in.Once, in.verdict.reason = "", bad.Error() // clear Once, so that a bad value is refused even in a repeated publish
 		return u.refuseInstructed(token, mqtt.ImplementationSpecificError)
 	case !c.checkTopicName(p.Topic, p.Retain && len(p.Payload) == 0):
 		counters.refusedTopics.Add(1)

@@ -12,13 +12,14 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// failedProperty is the user property of a refusal that has the failed condition, as the client wrote it.
+// failedProperty is the user property in which a refusal names the condition that failed, as the client wrote it.
 const failedProperty = "foxmq-failed"
 
-// verdict is the outcome of a publish with instructions, as its client is told.
+// verdict is what a client is told about a publish with instructions. If the publish repeats an earlier one (foxmq-once), the field at is
+// the earlier one's position. If a condition failed, it is the position of the retained message that the condition found.
 type verdict struct {
 	code      mqtt.ReasonCode
-	at        position // of the message; of the first one if it is repeated; of the retained one that a failed condition found
+	at        position // normally the message's own
 	failed    string
 	reason    string
 	repeated  bool
@@ -91,7 +92,7 @@ func (d *dispatcher) answerInstructed(c *client, in *instructed, r *replica.Resu
 	}
 }
 
-// result returns the notice with the verdict.
+// result returns the message on topic.Result that tells the client the verdict.
 func (in *instructed) result() *replica.Message {
 	v := &in.verdict
 	result := struct {
@@ -117,9 +118,9 @@ func (in *instructed) result() *replica.Message {
 	return &replica.Message{Topic: topic.Result, Payload: payload, Properties: f.Append(nil)}
 }
 
-// decideUnordered sets the verdict of a publish that will not be ordered, and sends its result if the client wants that. If the message's
-// ID is remembered, the verdict is that of a repetition whatever the code: a refusal would tell the client that its write has failed. It
-// waits for the apply goroutine, so never call it from there.
+// decideUnordered sets the verdict of a publish that will not be ordered, and sends its result if the client wants that. If the state
+// machine knows its foxmq-once ID, it counts as repeated whatever the code, since a refusal would hide that the first try succeeded. The
+// call waits for the apply goroutine, so never call it from there.
 func (c *client) decideUnordered(in *instructed, code mqtt.ReasonCode) {
 	if in.verdict.code, in.verdict.repeated = code, code == mqtt.Success; in.Once == "" && !in.reply {
 		return

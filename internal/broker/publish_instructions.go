@@ -14,8 +14,9 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// instructed holds the instructions of a PUBLISH or will, which come as user properties or as a topic form. The reader owns it until the
-// publish is submitted, and the apply goroutine from then on.
+// instructed holds the instructions of a PUBLISH or will, which come as user properties or as a topic form: a topic with the prefix
+// $foxmq/first/ or $foxmq/delay/SECONDS/ before the real topic. The reader owns the struct until the publish is submitted, and the apply
+// goroutine from then on.
 type instructed struct {
 	replica.Instructions
 	texts       []string // each condition as the client wrote it
@@ -256,8 +257,8 @@ type willRefusal struct{ refusal *mqtt.Error }
 func (e willRefusal) Error() string { return e.refusal.Error() }
 func (e willRefusal) Unwrap() error { return benignError(e) }
 
-// stillRetained reports whether a message is retained on a topic. A program may have left one on a topic form or a topic of notices
-// before these were reserved, and must be able to delete it.
+// stillRetained reports whether a message is retained on a topic. An embedding program may have retained one below $foxmq/ before that
+// topic was reserved (topic.IsForm, topic.IsNotice), and must be able to delete it.
 func (c *client) stillRetained(name string) (found bool) {
 	c.source.Pause()
 	_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped

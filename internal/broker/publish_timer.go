@@ -28,7 +28,7 @@ var (
 	errWillAt       = errors.New("a will cannot have foxmq-at; use foxmq-delay")
 )
 
-// readDelayTopic reads the topic form that begins with topic.DelayPrefix.
+// readDelayTopic takes the delay out of a topic $foxmq/delay/SECONDS/TOPIC, and leaves TOPIC as the message's topic.
 func (in *instructed) readDelayTopic(m *replica.Message) error {
 	number, name, _ := strings.Cut(strings.TrimPrefix(m.Topic, topic.DelayPrefix), "/")
 	seconds, err := strconv.ParseUint(number, 10, 32)

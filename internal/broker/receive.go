@@ -9,11 +9,11 @@ import (
 // controlLimit is how many bytes of control packets may be queued before reading from the client pauses.
 const controlLimit = 64 << 10
 
-// Before a PUBLISH is handled, input that arrived earlier on other connections is normally handled first. That wait is skipped for a client
-// with at least streaming publishes not applied yet: it sends in bulk, so its publishes are not reactions to other clients' packets.
+// Before a PUBLISH is handled, input that arrived earlier on other connections is normally handled first. That wait is skipped if the
+// client has this many publishes not applied yet: it sends in bulk, so its publishes are not reactions to other clients' packets.
 const streaming = 32
 
-// Errors that end a connection without a reason code.
+// Errors that end a connection. Only errUnavailable is reported to the client, as Server Busy.
 var (
 	errClosing     = errors.New("the connection is being closed")
 	errDenied      = errors.New("publish denied")

@@ -113,7 +113,7 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 		if err == nil && p.Code.Failed() {
 			c.recordLoss(loss.ClientRefused, 1)
 		}
-		if next == session.Release { // under the same lock, so that nothing behind a session.Fence overtakes it
+		if next == session.Release { // queue PUBREL under this lock, or messages that wait for it (session.Fence) could be sent first
 			c.outbox.control = (&mqtt.Pubrel{PacketID: p.PacketID}).Append(c.outbox.control, c.version)
 		}
 		return err

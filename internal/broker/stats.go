@@ -36,7 +36,7 @@ type Stats struct {
 	Unproven           uint64 // holders of claims that were closed because this node's commands were not ordered in time
 	SlowReaders        uint64 // connections closed because the client did not read: full queue or write time-out
 	TooFast            uint64 // connections closed because the client published too fast for a minute
-	Expelled           uint64 // connections closed because their user is gone, or has a new password
+	Expelled           uint64 // clients closed or refused because their login, or their right to a claim, has ended
 	Redirected         uint64 // clients that were told to use another server, at CONNECT or later
 
 	TurnsAwaited        uint64 // times that a client's packets had to wait because Config.Readers clients were being served
@@ -45,8 +45,8 @@ type Stats struct {
 	DeniedSubscriptions uint64 // subscriptions that permissions or a hook denied
 	DeniedDeliveries    uint64 // messages not delivered because the subscriber may not read their topic
 	RefusedFilters      uint64 // filters refused for other reasons: invalid, too long, too many
-	RefusedPublishes    uint64 // publishes answered with 0x97: the stream or the store of retained messages was full
-	RefusedTopics       uint64 // publishes and wills whose topic is too long or has too many levels
+	RefusedPublishes    uint64 // publishes refused for lack of room in the stream or the state machine, or by Config.Admit
+	RefusedTopics       uint64 // publishes and wills whose topic exceeds a limit, or misuses $to/ or $queue/
 	InvalidPayloads     uint64 // publishes and wills whose payload is declared as UTF-8, but is not
 	QueueDropped        uint64 // messages at QoS 0 for which a client's queue had no room
 	Oversized           uint64 // messages and answers larger than a client's Maximum Packet Size

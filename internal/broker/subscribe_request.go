@@ -29,7 +29,7 @@ type request struct {
 	replays       []*replay             // the retained messages to send for the current chunk
 	pending       []pendingSubscription // the subscriptions in q.ordered; owned by the apply goroutine once a chunk is submitted
 
-	lease *replica.Lease // of the claims in a SUBSCRIBE; nil if it has none
+	lease *replica.Lease // the lease for the claims in a SUBSCRIBE (claim.go); nil if it has none
 	began time.Time      // a time before the claims were submitted
 
 	queues   bool                // the state machine's level supports work queues
@@ -72,7 +72,7 @@ func (q *request) answer() {
 }
 
 // classify adds a filter's index to q.local or q.ordered, and reports whether the subscription is replicated. Shared subscriptions, claims
-// and the subscriptions of persistent sessions are replicated (docs/reference/semantics.md, "Sessions"), but watches never are.
+// and the subscriptions of persistent sessions are replicated (docs/reference/semantics.md, "Sessions"), except watches (isWatch).
 func (q *request) classify(index int, filter string) (ordered bool) {
 	shared := isShared(filter) || q.joins(filter)
 	if shared && !q.isUnsubscribe {

@@ -25,7 +25,7 @@ type replay struct {
 	persistent bool // the session is persistent, so the state machine sends the messages above QoS 0
 	paused     bool // the state machine sends all the messages, in batches; see pausedMark
 
-	end *replayEnd // if set, the placeholder stands for that instead of a replay
+	end *replayEnd // if set, nothing is fetched: the placeholder marks the end of a snapshot's retained messages
 	// feed, if set, returns the next messages instead of the retained ones, and whether there may be more. It runs on the apply goroutine.
 	feed func(*replica.Machine) (batch []session.Entry[outgoing], more bool)
 }

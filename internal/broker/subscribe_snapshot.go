@@ -11,8 +11,8 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// A snapshot is a subscription whose client learns when it has all retained messages: a notice on topic.Snapshot, the marker, follows them.
-// The subscription begins at the index of an ordered command, so the client sees every write that was acknowledged before its SUBSCRIBE.
+// A snapshot is a subscription whose client learns when it has all retained messages: a message on topic.Snapshot, the marker, follows. The
+// subscription begins at the index of an ordered command, so the client sees every write that was acknowledged before its SUBSCRIBE.
 
 // snapshotProperty is the user property of SUBSCRIBE that asks for snapshots.
 const snapshotProperty = "foxmq-snapshot"
@@ -76,7 +76,7 @@ func (c *client) historyReading() (reading replica.Reading, err error) {
 	return reading, err
 }
 
-// orderedChunk makes a chunk of local subscriptions at the index of a Tick.
+// orderedChunk makes some of a request's local subscriptions when its Tick, an empty command that only takes an index, is applied.
 type orderedChunk struct {
 	request *request
 	indexes []int
@@ -124,8 +124,8 @@ func (o *orderedChunk) applied(d *dispatcher, r *replica.Result) {
 	c.publisher.caughtUp.Raise()
 }
 
-// beginSnapshots is called before the retained messages of a chunk of subscriptions are queued. If these are snapshots, the connection is
-// closed from now on rather than a message left out, since the marker would be wrong.
+// beginSnapshots is called before the retained messages of a chunk of subscriptions are queued. If these are snapshots, from now on a
+// message that cannot be delivered closes the connection, since the marker promises that none is missing.
 func (q *request) beginSnapshots() {
 	if q.snapshots != nil {
 		q.client.routes.snapshots++
@@ -162,8 +162,8 @@ func (end *replayEnd) queue(d *dispatcher, c *client) {
 	d.wakeLater(c)
 }
 
-// reached queues the markers. A replay leaves out the messages that were replaced after its subscription began. Their replacements are in
-// the queue by now, so the markers go to its back and name the present index.
+// reached queues the markers. Retained messages that were replaced after the subscription began were not sent. Their replacements are
+// queued by now as live messages, so the markers go to the back of the queue and name the present index.
 func (end *replayEnd) reached(d *dispatcher, c *client, m *replica.Machine) {
 	defer d.wakeAll()
 	if end.batched && c.outbox.hasReplay() { // a later SUBSCRIBE to the same filter may have taken over the remaining batches
@@ -171,7 +171,7 @@ func (end *replayEnd) reached(d *dispatcher, c *client, m *replica.Machine) {
 		return
 	}
 	c.routes.snapshots--
-	// Many libraries hand a message at QoS 2 to the application only when its PUBREL comes.
+	// The markers wait for all earlier PUBRELs, because many libraries hand a message at QoS 2 to the application only then.
 	c.outbox.push(new(session.Fence(outgoing{extras: &entryExtras{}}, entryOverhead)))
 	for _, s := range end.snapshots {
 		if _, local := c.routes.subscriptions[s.filter]; local || m.Subscribed(c.id, s.filter) || topic.IsNotice(s.filter) {

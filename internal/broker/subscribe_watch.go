@@ -10,7 +10,8 @@ import (
 )
 
 // A watch is a subscription below $foxmq/holder/ or $foxmq/presence/. It gets the present values as if they were retained, and then each
-// change. Its messages are notices, so it belongs to the connection even if the session is persistent.
+// change. Its messages are never stored in a session (see notice.go), so a watch ends with the connection even if the session is
+// persistent.
 
 // updateSize is how many bytes an update counts in a client's queue before its message is made.
 const updateSize = 32
@@ -57,7 +58,7 @@ func (d *dispatcher) trieFor(filter string) *topic.Trie[*client, subscription] {
 }
 
 // tellWatchers queues the changes of a transaction for the clients that watch them. It runs after the transaction's messages are queued, so
-// a client is gone only after its will.
+// a watcher gets a client's will before it learns that the client has gone.
 func (d *dispatcher) tellWatchers(r *replica.Result) {
 	at := position{index: r.Index, time: r.Time + r.Gaps}
 	for i := range r.Effects {
