@@ -131,7 +131,7 @@ func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, erro
 func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: toReplica(&m.Message)}
 	to := &cmd.Message
-	to.Properties = replica.WithoutInstructions(to.Properties) // a bridge to another cluster would pass them on
+	to.Properties = replica.WithoutInstructions(to.Properties) // else a bridge could take them to a cluster that obeys
 	if m.From >= 0 {
 		rule := &in.plan.In[m.From]
 		to.Topic, to.QoS = rule.Map(spec.Fields{Topic: m.Topic, Name: m.Name, Key: m.Key}), rule.QoSOf(m.QoS)

@@ -231,7 +231,7 @@ func (c *consumer) identify(name, id string) identity {
 		}
 	}
 	switch {
-	case known.ID != "" && known.ID != noID, len(labels) != 1: // the topic was recreated
+	case known.ID != "" && known.ID != noID, len(labels) != 1: // the topic is new, or was recreated
 		return identity{id, id}
 	case id == noID:
 		return identity{label, label}

@@ -42,7 +42,8 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 		return err
 	}
 	var asked []string
-	if !slices.ContainsFunc(strays, func(from connector.From) bool { return from.QoS == probeMark }) { // a leftover probe may have caused a disconnect
+	// If the session still has subscriptions of probe, probing may have ended the last connection, so it is skipped this time.
+	if !slices.ContainsFunc(strays, func(from connector.From) bool { return from.QoS == probeMark }) {
 		granted := c.session.Filters
 		for names := range slices.Chunk(slices.DeleteFunc(mirror.Unconfirmed(), func(name string) bool { return match(granted, name) < 0 }), maxProbes) {
 			answered, err := c.probe(ctx, names)

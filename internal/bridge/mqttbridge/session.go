@@ -122,7 +122,7 @@ func (c *conn) subscribe(ctx context.Context, again bool) error {
 		return err
 	}
 	c.replay.expect(s.Replaying)
-	for _, from := range missing { // one per packet: cloud brokers limit that, and a failure then points to its filter
+	for _, from := range missing { // one per SUBSCRIBE: cloud brokers allow few per packet, and a failure then points to its filter
 		if err := c.add(ctx, from); err != nil {
 			_ = c.storeSession(ctx, *s) // if this fails, the next connection merely subscribes again
 			return fmt.Errorf("filter %s: %w", from.Name, err)

@@ -63,8 +63,9 @@ func (d *denials) accepted(began time.Time, records []connector.Record) {
 	}
 }
 
-// classify returns the outcome of the denied record records[key[0]], and whether to try the next record with its key, whose indexes follow
-// in key. `before` counts the key's denied records before it. lastAccepted is d.lastAccepted from before this record's request.
+// classify returns the outcome of a denied record, and whether to try the next record with the same Record.Key. The slice key has the
+// indexes in records of the denied record and of that key's later ones. `before` is how many records of the key were denied in a row just
+// before this one. lastAccepted is the value that d.lastAccepted had before this record's request.
 //
 // If the server is repaired between the request for a denied record and the request for the next record, the denied one needlessly becomes
 // a dead letter. To make that rare, the records after a denied one are tried only once a minute.
