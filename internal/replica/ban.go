@@ -108,7 +108,7 @@ type bans struct {
 	byTarget map[BanTarget]*ban
 	ending   container.Heap[*ban]  // bans that expire, the earliest first
 	networks map[netip.Prefix]bool // the banned addresses
-	aliases  map[string]bool       // the aliases of the banned users
+	aliases  map[string]bool       // hashes of the banned user names, see aliasOf
 }
 
 // ban is a ban in the state.

@@ -6,17 +6,17 @@ import (
 	"net/netip"
 )
 
-// shortestAliased is the length from which a secret user name has an alias of its own.
+// An alias is a hash that nodes show instead of a user name that may be a secret, such as a token. Only names of at least shortestAliased
+// bytes have one, because a shorter name could be guessed from its hash.
 const shortestAliased = 16
 
-// aliasOf returns the alias that nodes show for a secret user name. It equals logging.Alias, but as a part of the state machine it can
-// change only with a new level.
+// aliasOf returns the alias of a user name. It duplicates logging.Alias, because the state machine may change only with a machine level.
 func aliasOf(user string) string {
 	sum := sha256.Sum256([]byte(user))
 	return "hidden-" + hex.EncodeToString(sum[:10])
 }
 
-// index adds a ban to the tables that matches needs (on is true), or removes it.
+// index adds a ban to the lookup tables of the method matches if the argument on is true, and removes the ban from them otherwise.
 func (s *bans) index(t BanTarget, on bool) {
 	switch {
 	case t.Kind == BanAddress:

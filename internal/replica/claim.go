@@ -11,8 +11,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A connection that subscribes to $foxmq/claim/NAME gets a ticket in the line for NAME. The first ticket holds the name. If its connection
-// ends, the ticket lapses: it stays first, and so keeps the name vacant, until the client must have noticed (claim_lease.go).
+// A connection that subscribes to $foxmq/claim/NAME gets a ticket: a place in the waiting line for NAME. The first ticket holds the name.
+// If its connection ends, the ticket lapses: it stays first, so that nobody gets the name until the client must have noticed that it lost
+// the connection (claim_lease.go). That wait is measured on the running clock: consensus time without the cluster's stalls.
 
 // MaxClaimName is the maximum length of a claim's name in bytes.
 const MaxClaimName = 1024
@@ -20,7 +21,7 @@ const MaxClaimName = 1024
 // ValidClaimName reports whether a claim may have the name.
 func ValidClaimName(name string) bool { return len(name) <= MaxClaimName && topic.ValidName(name) }
 
-// claimTable holds all claims. Its own record has the counters.
+// claimTable holds all claims. Only serial and token are stored in its record; tickets and claimants have their own records.
 type claimTable struct {
 	recordState
 	serial uint64 // the last number that was given to a ticket or claimant
@@ -28,7 +29,7 @@ type claimTable struct {
 
 	lines     topic.Names[*line]      // by the topic $foxmq/holder/NAME
 	lapsed    container.Heap[*ticket] // the ticket that is removed first is on top
-	tickets   int                     // their number
+	tickets   int                     // number of tickets in all lines
 	used      int                     // what counts towards Limits.Claims: the tickets, and the costs of the claimants
 	unsettled []*line                 // the lines whose first ticket has changed in the current transaction
 }
@@ -62,7 +63,7 @@ type claimant struct {
 	recordState
 	serial       uint64
 	client, user string
-	conn         Conn // zero once its node has reported the Closure, died, restarted or left
+	conn         Conn // zero once its node has reported closing the connection (see Closure), or has died, restarted or left
 	connected    bool
 	tickets      map[string]*ticket // by name
 }
@@ -269,7 +270,7 @@ func (m *Machine) unclaim(s *session, filter string, res *Result) bool {
 	return true
 }
 
-// giveToken gives a ticket the next token. Consensus time keeps tokens rising after a restore, which sets the last token back.
+// giveToken gives a ticket the next token. It is at least the consensus time in µs, so tokens rise even after an old backup is restored.
 func (m *Machine) giveToken(t *ticket) {
 	m.claims.token = max(m.claims.token+1, uint64(max(0, m.Time()/1000)))
 	t.token, t.index, t.since = m.claims.token, m.index, m.Time()

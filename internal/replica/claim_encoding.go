@@ -73,7 +73,7 @@ func (l *loader) claims() record {
 	return all
 }
 
-// claimSerial reads the number of a claimant or ticket.
+// claimSerial reads the number of a ticket (a place in the waiting line for a claim) or of a claimant (a connection that has tickets).
 func (l *loader) claimSerial() uint64 {
 	serial := l.decoder.Uvarint()
 	l.check(serial > 0 && serial <= l.machine.claims.serial, "number of a claim")

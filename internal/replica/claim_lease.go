@@ -11,8 +11,9 @@ const (
 	// MaxLease is the longest lease. It exceeds twice the longest keep alive.
 	MaxLease = 48 * time.Hour
 
-	// ClaimProofPeriod is how long a node may serve holders after it submitted a command that it has since applied, which proves that it was
-	// not cut off. A node that is cut off does not learn that a connection was ended, so the name stays vacant this long plus the lease.
+	// ClaimProofPeriod bounds how long a node that is cut off keeps serving holders, unaware that the cluster has ended their connections.
+	// A node disconnects its holders unless it has applied a command that it submitted within this period, which proves that it was not cut
+	// off. So a name stays vacant for this period plus the lease.
 	ClaimProofPeriod = 5 * time.Second
 
 	// expireMost is how many lapsed tickets one transaction removes at most.
@@ -22,12 +23,12 @@ const (
 // Lease says how long a holder may take to notice that its connection has ended.
 type Lease struct {
 	Length time.Duration
-	// Fixed means that the lease counts from the end of the connection, not from the last packet that the client can have got.
+	// Fixed means that the lease counts from the end of the connection. Otherwise it counts from the last packet sent to the client.
 	Fixed bool
 }
 
-// Closure is a node's report that it has closed a connection that may have claims. It shortens the time for which the names stay vacant,
-// even if the state machine has ended the connection before.
+// Closure is a node's report that it has closed a connection that may hold claims. The names then need not stay vacant for
+// ClaimProofPeriod. The report counts even if the state machine had already ended the connection, for example at a takeover.
 type Closure struct {
 	ByClient bool          // the client has ended the connection, so it knows that it holds nothing
 	Silence  time.Duration // the client has been sent nothing for at least this long; at most MaxLease
@@ -39,7 +40,7 @@ func (t *ticket) Before(other *ticket) bool {
 }
 
 // surelyAfter returns a deadline at least d from now on the running clock, which is consensus time without the periods in which the cluster
-// could not order. It adds a margin for the most that one jump of consensus time can advance that clock.
+// could not order. A jump of consensus time can put that clock slightly ahead (see Machine.run), so the deadline includes a margin.
 func (m *Machine) surelyAfter(d time.Duration) int64 {
 	wait := int64(d) + beatSlack
 	return m.running.now + wait + min(max(wait/(beatsToDeadline-1), shortestBeat), longestBeat)

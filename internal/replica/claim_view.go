@@ -37,7 +37,8 @@ func (m *Machine) ClaimFrom(prefix, from string) (v ClaimView, ok bool) {
 	return v, false
 }
 
-// SomeClaims calls f for the claims whose topics $foxmq/holder/NAME match a filter. It works in steps, like SomeRetained.
+// SomeClaims calls f for the claims whose topics $foxmq/holder/NAME match a filter. SomeRetained explains the arguments after and steps,
+// and the results.
 func (m *Machine) SomeClaims(filter, after string, steps *int, f func(ClaimView) bool) (last string, more bool) {
 	return m.claims.lines.MatchSome(filter, after, steps, func(_ string, l *line) bool { return f(m.viewLine(l)) })
 }

@@ -9,8 +9,8 @@ import (
 
 // Consensus time jumps forward after the cluster was down for long, or when clocks that were behind are corrected. Sessions and bans should
 // not expire because of such a gap. So from level.Queues on, the state machine measures durations by its own time, which is consensus time
-// minus all gaps. A gap is a pause between two transactions that is longer than shortestGap. Idle periods are not gaps: while any timer is
-// set, members submit transactions often enough that no gap is detected (see Deadline).
+// minus all gaps. A gap is a pause between two transactions that is longer than shortestGap. Idle periods are not gaps: while anything can
+// expire, members submit transactions often enough that no gap is detected (see Deadline).
 const (
 	shortestGap = 3600 * 1_000_000_000 // a pause between two transactions that is longer than this, in ns, is a gap
 	tickEvery   = shortestGap / 2      // leaves another member time to submit the Tick command if the first one fails
@@ -34,18 +34,18 @@ func (m *Machine) Time() int64 { return m.time + m.gaps }
 // Gaps returns the difference, in ns, between consensus time and the times in Result, Retained, Delivery and BanEntry.
 func (m *Machine) Gaps() int64 { return m.gaps }
 
-// nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is false if no timer is set. The time is a
+// nextTick returns when a transaction is needed so that idle time does not count as a gap. Ok is false if nothing can expire. The time is a
 // multiple of tickEvery, so it rarely changes, which saves the caller from resetting its timer.
 func (m *Machine) nextTick() (at int64, ok bool) {
 	waits := len(m.sessions.urgentTimers) + len(m.sessions.otherTimers) + len(m.bans.ending) + len(m.retained.expiring) + len(m.work.idle) + m.counts.Queued
 	return m.time - m.time%tickEvery + tickEvery, m.level >= level.Queues && waits > 0
 }
 
-// timer triggers a session's will or end at a consensus time. The zero value is a stopped timer.
+// timer triggers a session's will or end; it is unrelated to delayed messages (timer.go). The zero value is a stopped timer.
 type timer struct {
 	in        *schedule // nil: the timer is stopped
 	session   *session
-	at        int64 // ns since 1970
+	at        int64 // ns since 1970, in the state machine's time (without gaps)
 	ends      bool  // the timer ends the session; if false, it publishes the session's will
 	urgent    bool  // a client may be waiting for the effect
 	heapPlace       // in the schedule

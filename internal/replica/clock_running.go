@@ -7,10 +7,10 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// The running clock measures windows and delays that must leave out time in which the cluster could not order. The state machine cannot
-// tell an idle cluster from a stalled one. So while anything waits for this clock, it expects the next transaction within a beat, and nodes
-// submit a Tick if no other comes. A pause counts in full only if it is at most the beat plus beatSlack. While nothing waits, the clock
-// stands still.
+// The running clock is consensus time without stalls, the periods in which the cluster could not order. It times delayed messages, the
+// leases of claims, and how long the IDs of foxmq-once are remembered. The state machine cannot tell an idle cluster from a stalled one. So
+// while anything waits for this clock, nodes submit a Tick if no other transaction comes within a short interval, the beat. A pause longer
+// than the beat plus beatSlack is a stall, and advances the clock by only that sum. While nothing waits, the clock stands still.
 const (
 	// A beat is a fraction of the time to the next deadline. So a stall shortens a wait by little, and a distant deadline needs few ticks.
 	beatsToDeadline = 16
@@ -29,7 +29,7 @@ type runningClock struct {
 	submitter int   // the member that submitted the last transaction, and so is probably up; not replicated
 }
 
-// needsClock reports whether anything waits for the running clock. It is cheap, because every transaction asks.
+// needsClock reports whether anything waits for the running clock. It must be cheap, because it is called for every transaction.
 func (m *Machine) needsClock() bool {
 	return m.once.byKey != nil || len(m.timers.next) > 0 || m.claims.due() != noDeadline
 }

@@ -19,7 +19,7 @@ type Conn struct {
 // follows a Header.
 //
 // A command refers to its connection by the number that the submitting node assigned. If that connection has ended, or a newer one has
-// taken over its client ID, the command has no effect (outcome Stale), except for some messages at QoS 0 (see publishOvertaken).
+// taken over its client ID, the command has no effect (outcome Stale). Exceptions: End.Closure, and late QoS 0 messages (publishOvertaken).
 type Command interface {
 	// Append appends the command's encoding, which starts with its kind.
 	Append(dst []byte) []byte
@@ -50,8 +50,8 @@ type Connect struct {
 	WillInstructions *Instructions // followed when the will is published; nil if there are none
 }
 
-// End reports that a connection has ended. If a newer connection has already taken over the client ID, the outcome is Stale, because the
-// will was published or discarded at the takeover.
+// End reports that a connection has ended. If a newer connection has already taken over the client ID, the will was published or discarded
+// at the takeover. The outcome is then Stale, unless Closure applies to claims that the connection held.
 //
 // The will is published after its delay or when the session ends, whichever is first.
 type End struct {
@@ -86,9 +86,9 @@ type Release struct {
 	PacketID   uint16
 }
 
-// Subscribe creates or replaces subscriptions. For a local session all of them must be shared, because the client's node keeps ordinary
-// subscriptions itself. The effects are Subscribed, with a reason code for each subscription, then a Send for each retained message that
-// the client receives, and then Paused if there are too many retained messages for one transaction.
+// Subscribe creates or replaces subscriptions. For a local session each must be a shared subscription, a work queue or a claim, because the
+// client's node keeps ordinary subscriptions itself. The effects are Subscribed, with a reason code for each subscription, then a Send for
+// each retained message that the client receives, and then Paused if there are too many retained messages for one transaction.
 type Subscribe struct {
 	Connection    uint64
 	ID            uint32         // subscription identifier of all the subscriptions; 0: none
@@ -148,7 +148,7 @@ type Unban struct {
 // If a supermajority of other members suspects a member, it is declared dead, and its connections end as if it had
 // restarted. Its later transactions are valid, except those of the ended connections.
 //
-// The outcome is Stale if Incarnation is not the member's latest, and Unknown if the member has no connections or there
+// The outcome is Stale if Incarnation is not the member's latest, and Unknown if the member has neither connections nor bridges, or there
 // is no suspicion to withdraw.
 type Suspect struct {
 	Member      int
@@ -157,7 +157,7 @@ type Suspect struct {
 }
 
 // Tick has no effect of its own, but advances the consensus time. A node submits it when a timer of the state machine is due
-// and no other transaction advances the time; see Machine.Deadline.
+// and no other transaction advances the time; see Machine.Deadline and Machine.Beat.
 type Tick struct{}
 
 func (c *Connect) connection() uint64     { return c.Connection }

@@ -17,11 +17,11 @@ const (
 	IfAbsent  ConditionKind = iota // nothing is retained on Topic
 	IfVersion                      // the message that is retained on Topic was published at Index and Number
 	IfMine                         // the publisher's connection published the message that is retained on Topic
-	IfClaim                        // the claim with the name Topic is held with Token
+	IfClaim                        // Topic is the name of a claim, and its current holder has the token Token
 	conditionKinds
 )
 
-// Condition is a test of the state at the index at which its message would be published.
+// Condition must hold for a message to be published. It is tested when the PUBLISH is applied, or when a will is due.
 type Condition struct {
 	Kind   ConditionKind
 	Topic  string // "" stands for the message's own topic

@@ -160,7 +160,7 @@ type Result struct {
 	Node    int    // the member that submitted the transaction
 	Header  Header // zero if it cannot be decoded
 	Outcome Outcome
-	Timer   TimerChange // if not 0, the transaction is a Publish that has no effects of its own
+	Timer   TimerChange // whether a Publish has set or cancelled a delayed message; if not 0, its own message is not delivered now
 	Effects []Effect
 	Drops   []loss.Drop  // acknowledged messages that the transaction or its timers have dropped, in no particular order
 	Claims  []ClaimEvent // changes of claims, which take effect after the Effects

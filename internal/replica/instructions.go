@@ -42,24 +42,24 @@ func WithoutInstructions(properties []byte) []byte {
 type Instructions struct {
 	If   []Condition // unless all of them hold, the outcome is Unmet
 	Once string      // the outcome is Repeated if a message with this ID took effect within OnceWindow; "" for none, and for a will
-	// Quiet says that the client gets a successful acknowledgement even if the outcome is Unmet, because MQTT 3 has no other. The packet
-	// identifier then waits for its Release.
+	// Quiet says that the client gets a successful acknowledgement even if the outcome is Unmet, because MQTT 3 cannot report a failure. At
+	// QoS 2 the client then sends PUBREL, so the packet identifier is kept until that Release.
 	Quiet bool
 	Timer *Timer // if set, the message is not published now
 }
 
 // Answer is the result of a Publish with Instructions.
 type Answer struct {
-	// Position and Time are those of the message if it was Applied, and those of the first one if it was Repeated. If the outcome is Unmet,
-	// they are those of the retained message that the failed condition found. They are zero if there is no such message. With a Timer, they are
-	// those at which the instruction was followed.
+	// Position and Time describe a message that depends on the outcome. Applied: this message, or with a Timer the Publish that set or
+	// cancelled the timer. Repeated: the first message with the same ID. Unmet: the retained message that the failed condition found; they
+	// are zero if it found none.
 	Position
 	Time   int64 // on the clock of Result.Time
 	Failed int   // if the outcome is Unmet, the index in Instructions.If of the first condition that does not hold
 }
 
-// follow publishes a message as its instructions say. It looks for a repetition first, because the first message has changed the state
-// that the conditions test.
+// follow publishes a message as its instructions say. It checks for a repeated ID before it tests the conditions. Otherwise a retry could
+// be reported as Unmet, because the first attempt has changed the state that the conditions test.
 func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	in := p.Instructions
 	if res.Answer = m.firstAnswer(s, in.Once); res.Answer != nil {
@@ -95,7 +95,7 @@ const (
 	instructionsEnd
 )
 
-// Size returns an upper bound on the bytes that the instructions take, encoded or in memory. They may be nil.
+// Size returns an upper bound on the bytes that the instructions take, encoded or in memory. The receiver may be nil.
 func (in *Instructions) Size() int {
 	if in == nil {
 		return 0

@@ -35,9 +35,9 @@ type Limits struct {
 
 	Bans int
 
-	OnceIDs int // IDs of messages that are remembered for OnceWindow
+	OnceIDs int // deduplication IDs (foxmq-once) that are remembered, each for OnceWindow
 
-	Claims int // places in the lines for claims; a connection may have SessionSubscriptions of them
+	Claims int // claims that connections hold or wait for; one connection may have up to SessionSubscriptions
 
 	Timers     int // number of delayed messages
 	TimerBytes int // their total size, including names, messageOverhead and timerOverhead
@@ -135,7 +135,7 @@ type Counts struct {
 	DirectUnknown   uint64 `json:"direct_unknown"`   // direct messages to a client that does not exist
 	DirectDiscarded uint64 `json:"direct_discarded"` // direct messages discarded because another user resumed the session
 
-	OnceIDs          int    `json:"once_ids"`          // IDs of messages that are remembered
+	OnceIDs          int    `json:"once_ids"`          // deduplication IDs (foxmq-once) that are remembered
 	OnceRefused      uint64 `json:"once_refused"`      // messages refused because there was no room to remember their ID
 	ConditionsFailed uint64 `json:"conditions_failed"` // messages and wills that were not published because a condition did not hold
 
@@ -146,10 +146,10 @@ type Counts struct {
 	TimersRefused   uint64 `json:"timers_refused"`   // timers refused because of Limits, a share or a quota
 
 	ClaimsHeld    int    `json:"claims_held"`
-	ClaimsWaiting int    `json:"claims_waiting"` // places in line behind a holder or a vacant name
+	ClaimsWaiting int    `json:"claims_waiting"` // requests that wait for a claim
 	ClaimsVacant  int    `json:"claims_vacant"`  // names that wait for the end of their last holder's lease
 	ClaimsGranted uint64 `json:"claims_granted"`
-	ClaimsLost    uint64 `json:"claims_lost"`    // claims that ended with their lease
+	ClaimsLost    uint64 `json:"claims_lost"`    // claims that their holder did not release, and whose lease ran out
 	ClaimsRefused uint64 `json:"claims_refused"` // claims refused because of Limits
 
 	Applied  uint64 `json:"applied"`

@@ -25,7 +25,7 @@ type node struct {
 	next        uint64 // the number that its next transaction must have
 	connections map[uint64]*session
 	overtaken   map[uint64]*session  // connections that were taken over but may still publish, by connection number; see Machine.overtake
-	claimants   map[uint64]*claimant // by connection number, until the member reports the connection's Closure
+	claimants   map[uint64]*claimant // connections with claims, by number; kept until the member reports closing them (Closure)
 	suspectedBy []int                // members that consider this one down, ascending
 	partial     partial              // the command that this member is sending in pieces
 	deaths      uint64               // how often it was declared dead; not part of the replicated state

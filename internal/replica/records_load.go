@@ -47,7 +47,7 @@ type loader struct {
 	bodies        map[uint64]*body     // by id
 	sessions      map[uint64]*session  // by createdAt
 	claimants     map[uint64]*claimant // by serial
-	unused        int                  // loaded messages (bodies) and claimants that no loaded delivery or ticket refers to yet
+	unused        int                  // loaded messages (bodies) and connections with claims that no other record refers to yet
 	missingGroups int                  // shared subscriptions that have members, but whose own record has not been read yet
 }
 

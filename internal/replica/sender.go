@@ -46,10 +46,10 @@ func (d *decoder) sender() *Sender {
 }
 
 // namespace is the scope of names that clients choose, such as the ID in foxmq-once. Each user has one, and so has each anonymous client.
-// The programs that embed a node share one with the API.
+// Programs that embed a node and the admin API all use the same namespace.
 type namespace struct {
-	Holder        // is charged for the things that have the names
-	client string // of an anonymous client, shortened like a user's name; otherwise ""
+	Holder        // the user or operator that is charged for the IDs and timers in the namespace
+	client string // the client ID if the client is anonymous, shortened by UserNamed; otherwise ""
 }
 
 func (s *session) namespace() namespace {
@@ -71,7 +71,7 @@ func (l *loader) namespace() namespace {
 	return n
 }
 
-// asksForSenders reports whether any subscription of the session does.
+// asksForSenders reports whether any subscription of the session asks to get each message's Sender.
 func (s *session) asksForSenders() bool {
 	for _, sub := range s.subscriptions {
 		if sub.sender {

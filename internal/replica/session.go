@@ -220,7 +220,7 @@ func (m *Machine) forgetOvertaken(s *session) {
 // publishOvertaken publishes a late message at QoS 0 of the superseded connection. After a late message at QoS 1 or 2, no more are
 // accepted: the client will resend that message, and later messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
-	if p.Message.QoS > 0 || p.Instructions != nil { // instructions belong to a connection, and this one has ended
+	if p.Message.QoS > 0 || p.Instructions != nil { // instructions such as conditions need a live connection
 		m.forgetOvertaken(s)
 		return Stale
 	}

@@ -135,8 +135,8 @@ func (m *Machine) publishWill(s *session, res *Result) {
 	}
 }
 
-// publishUnattended publishes a will or a timer's message. If it cannot be retained because of a limit, it is still delivered, because the
-// client cannot be told. That does not hold for a message whose conditions have just been tested.
+// publishUnattended publishes a will or a delayed message. If a limit keeps it from being retained, it is still delivered, because its
+// client cannot be sent an error. But if the argument conditional is true (a will with instructions), such a message is dropped.
 func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, res *Result) {
 	if msg.Direct {
 		if to, b := m.sendDirect(s, msg, res); to != nil {
@@ -146,7 +146,7 @@ func (m *Machine) publishUnattended(s *session, msg *Message, conditional bool, 
 	}
 	if msg.Retain && !m.retain(s, msg) {
 		if m.lose(loss.RetainedFull, s.owner(), 1); conditional {
-			return // otherwise the next message with the same condition would win too
+			return // nothing was retained, so the same condition would also hold for the next message, and both would be delivered
 		}
 	}
 	m.deliver(s, msg, res)

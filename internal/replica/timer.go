@@ -8,8 +8,9 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// A timer is a message that waits in the state until its deadline on the running clock (docs/internals/decisions/0015-timers.md).
-// This file stores timers, timer_fire.go publishes them, and timer_encoding.go has their commands and records.
+// A timer is a delayed message. Its deadline is on the running clock: consensus time without stalls, the periods in which the cluster could
+// not order (docs/internals/decisions/0015-timers.md). Timers belong to a namespace: one for each user or anonymous client. This file
+// stores timers, timer_encoding.go encodes them, and timer_fire.go publishes them at a limited rate, called the budget.
 
 const (
 	// MaxDelay is the longest time that a message may wait: ten years.
@@ -58,8 +59,8 @@ type timers struct {
 type timerState struct {
 	recordState
 	lastID    uint64
-	heldUntil int64 // the end of the grace after the last stall
-	busyUntil int64 // the time up to which the budget for publishing is spent
+	heldUntil int64 // after a stall, timers do not fire until this time; see stallGrace
+	busyUntil int64 // the budget is used up until this time: each published timer moves it forward, and none fires before it
 	behind    bool  // the budget ran out while a timer was due
 }
 
@@ -75,7 +76,7 @@ type delayed struct {
 	id        uint64
 	name      string
 	at        int64 // the deadline
-	turn      int64 // when the timer before it in its line fired, if the budget was exhausted then; otherwise 0
+	turn      int64 // when its namespace's previous timer fired, if the budget had run out then; otherwise 0. See timerLine.Before
 	node      int   // the member that submitted it
 	address   netip.Addr
 	message   *Message // has a Sender
@@ -106,8 +107,9 @@ func (l *timerLine) Before(other *timerLine) bool {
 	return a.Before(b)
 }
 
-// followTimer sets or cancels a timer for a session's message, or refuses that without any effect. A full work queue refuses only a new
-// timer of a connected client: a will's client cannot be told, and a watchdog would fire if its replacement were refused.
+// followTimer sets or cancels a timer for a session's message, or refuses without any effect. A full work queue that refuses publishers
+// also refuses a new timer, with two exceptions. A will's timer is accepted, because its client cannot be sent an error. A timer that
+// replaces another is accepted, because the old one would otherwise fire although the client has postponed it.
 func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, TimerChange) {
 	all, space := &m.timers, s.namespace()
 	old := all.byName[timerKey{space, in.Name}]
@@ -127,7 +129,7 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 	if old != nil {
 		m.removeTimer(old)
 	} else if len(all.byID) == 0 {
-		all.heldUntil = 0 // the running clock may have stood still since an old stall
+		all.heldUntil = 0 // the running clock can stop while no timer waits, so the hold after an old stall may not have run out
 	}
 	m.addTimer(space, t)
 	all.lastID, all.busyUntil = t.id, max(0, all.busyUntil-timerCost)

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// size returns an upper bound on the bytes that the instruction takes, encoded or in memory. It may be nil.
+// size returns an upper bound on the bytes that the Timer takes, encoded or in memory. The receiver may be nil.
 func (t *Timer) size() int {
 	if t == nil {
 		return 0

@@ -6,15 +6,16 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
-// After a stall no timer fires for stallGrace, so that a watchdog's refresh that has waited is ordered first. Repeated stalls hold a timer
-// for at most longestHold past its deadline, or a slow cluster would never fire it.
+// Times in this file are on the running clock: consensus time without stalls, the periods in which the cluster could not order. After a
+// stall no timer fires for stallGrace, so that a PUBLISH that postpones a timer and was held up by the stall is applied first. Repeated
+// stalls delay a timer by at most longestHold past its deadline, or a slow cluster would never fire it.
 const (
 	stallGrace  = int64(time.Second)
 	longestHold = int64(5 * time.Second)
 )
 
-// Publishing timers spends a budget that grows with the running clock, so that other clients get their turn. The costs are in ns, and are a
-// few times what the work takes.
+// A budget limits how fast timers are published, so that they do not hold up other clients. Each timer adds its cost to timers.busyUntil,
+// and none fires while that time is in the future. The costs are in ns, and are a few times the real processing time.
 const (
 	timerCost     = int64(60 * time.Microsecond)
 	recipientCost = int64(2 * time.Microsecond) // for each effect and each queued delivery
@@ -22,7 +23,7 @@ const (
 	timerBurst    = int64(30 * time.Millisecond) // the most that the budget can save up
 )
 
-// holdTimers starts the grace after a stall.
+// holdTimers is called after a stall, and keeps timers from firing for stallGrace.
 func (m *Machine) holdTimers() {
 	if all := &m.timers; len(all.next) > 0 {
 		all.heldUntil = m.running.now + stallGrace
@@ -39,7 +40,7 @@ func (all *timers) earliest() int64 {
 	return max(at, min(all.heldUntil, at+longestHold))
 }
 
-// due returns the deadline that the timers report to the running clock.
+// due returns when the next timer may fire within the budget, or noDeadline.
 func (all *timers) due() int64 { return max(all.earliest(), all.busyUntil) }
 
 // fireTimers publishes the timers that are due, as far as the budget allows.

@@ -15,8 +15,8 @@ type TimerView struct {
 	Message *Message // has a Sender
 }
 
-// ViewTimers returns the timers, the earliest first; overdue ones may be out of order. The work grows with the number that the caller
-// takes, not with the number that wait. Apply must not be called during the iteration.
+// ViewTimers returns the timers, the earliest first; overdue ones may be out of order. Its cost depends on how many timers the caller
+// reads, not on how many exist. Apply must not be called during the iteration.
 func (m *Machine) ViewTimers() iter.Seq[TimerView] {
 	return func(yield func(TimerView) bool) {
 		var candidates container.Heap[timerCandidate] // the timers whose parents in the heaps have been returned
