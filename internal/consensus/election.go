@@ -107,8 +107,8 @@ func (l *election) addFirstVoter(v *vertex) {
 // voter counts (see findElectors) come from correct members, and each of these has only one first vote, which is already known.
 //
 // If a member that forked has voted both ways, either vote counts. Waiting for the next round's count instead could block the cluster: a
-// member that does not know the fork decides the round and creates its next events in the round after it, and a member that knows the fork
-// could not insert those events.
+// member that does not know the fork decides the round, so its next events get a higher birth round. A member that knows the fork could not
+// insert those events before it has decided the round too, and so would never get the votes that it waits for.
 func (e *Engine) decideUnanimous() {
 	l := &e.election
 	needed := e.members
@@ -190,9 +190,9 @@ func (e *Engine) coin(v *vertex) bool {
 	return v.event.Coin&1 == 1
 }
 
-// findElectors fills scratch.voters with the electors, whose votes the voter counts. They are the witnesses of the previous
-// round that are strongly seen by the event that opened the voter's round. The voter itself may strongly see others if
-// there are forks, and then two voters could decide one candidate differently.
+// findElectors fills scratch.voters with the electors, whose votes the voter counts. They are the witnesses of the previous round that the
+// voter's firstWitness strongly sees: the event, the voter itself or an ancestor, that reached the voter's round before its parents did.
+// With forks the voter itself may strongly see other witnesses; if it counted those, two voters could decide one candidate differently.
 func (e *Engine) findElectors(h handle) {
 	opener := e.vertices[h].firstWitness
 	if MutationsBuilt && e.cfg.Mutation == TallyAtVoter {
@@ -207,9 +207,9 @@ func (e *Engine) findElectors(h handle) {
 	e.scratch.voters = voters
 }
 
-// firstVote returns the vote of a witness of the round after the candidate's. If the event that opened the voter's round
-// strongly sees a witness of the candidate's creator, that decides the vote, even if the voter itself sees another branch
-// of that creator. Otherwise a single member that forks could leave a round with fewer judges than a supermajority.
+// firstVote returns the vote of h, a witness of the round after the candidate's: YES if h sees the candidate. But if the firstWitness of h
+// (see findElectors) strongly sees a witness of the candidate's creator, the vote is YES only if that witness is the candidate, whichever
+// branch h sees. Otherwise a single member that forks could leave a round with fewer judges than a supermajority.
 func (e *Engine) firstVote(h, candidate handle) bool {
 	opener, m := e.vertices[h].firstWitness, e.vertices[candidate].creator
 	if w := e.row(opener, stronglySee)[m]; w != 0 {

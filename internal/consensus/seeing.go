@@ -2,7 +2,8 @@ package consensus
 
 import "github.com/foxmq/foxmq/internal/consensus/event"
 
-// computeVertex computes a vertex's round and rows (see slab.go) from its parents'. docs/internals/consensus.md, Rounds and Seeing, has the terms.
+// computeVertex computes a vertex's round and what it sees (its rows; see slab.go) from the results of its parents.
+// docs/internals/consensus.md defines the terms of this file in sections Rounds and Seeing.
 func (e *Engine) computeVertex(h handle) {
 	e.mergeParents(h)
 	strong := 0
@@ -151,8 +152,9 @@ func (e *Engine) countThrough(h handle) {
 	e.scratch.members, e.scratch.through = members, through
 }
 
-// findWitnesses finds the two events that opened the vertex's round: one on its self-chain, and one among all its ancestors,
-// following the first parent that has the same round.
+// findWitnesses finds the two events with which the vertex's round began. firstSelfWitness is the earliest event of that round on the
+// vertex's own branch. firstWitness, which may have any creator, is found by following the first parent of the same round while there is
+// one.
 func (e *Engine) findWitnesses(h handle) {
 	v := &e.vertices[h]
 	v.firstSelfWitness = h

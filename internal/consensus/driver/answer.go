@@ -67,8 +67,9 @@ func (d *Driver) creatorsOfUnknownTips(tips []event.Tip) (creators members) {
 	return creators
 }
 
-// mayHaveSome reports whether a peer may have some of the events, judging by its tips of the creators whose tips are all unknown here. Tips
-// that precede the events do not count. They are usual for a peer that lags, since this node first drops the events that all peers have.
+// mayHaveSome reports whether a peer may already have some of the events: one of them is by a creator in unknown (this node knows none of
+// the peer's tips of that creator), and its sequence number is not above those of all these tips. A lower tip does not count: it is usual
+// for a peer that lags, and is unknown only because this node has dropped that old event.
 func mayHaveSome(tips []event.Tip, unknown members, events []*vertex) bool {
 	var highest [event.MaxMembers]uint64
 	for _, t := range tips {

@@ -62,7 +62,9 @@ func (d *Driver) mayCreate() bool {
 	return d.boot.active && !d.held && len(d.ready.Stale) == 0 && d.engine.Err() == nil && !d.mustCatchUp() && d.double.Seq == 0
 }
 
-// plan plans the next own event and reports whether one of the reasons (a) to (d) in docs/internals/consensus.md, "When to make an event", applies.
+// plan plans the next own event and reports whether there is a reason to create it (docs/internals/consensus.md, "When to make an event").
+// Urgent reasons: the event would (a) open a round, or (b) be the first own event to see a supermajority of the round's witnesses. Reasons
+// that wait for an interval: (c) transactions are waiting, or (d) other members have new events.
 func (d *Driver) plan() (plan, bool) {
 	c := &d.creator
 	if p, reason, enabled := d.planRoundRobin(); enabled {
@@ -93,8 +95,8 @@ func (d *Driver) plan() (plan, bool) {
 	return p, p.preview.Advances || news && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // reasons (a), (b)
 }
 
-// capped reports whether events that are not urgent (reasons (c) and (d) in docs/internals/consensus.md) must wait because too many own events
-// are not echoed yet. A peer echoes an event by creating a descendant of it. There are two exceptions:
+// capped reports whether events that are not urgent (reasons (c) and (d); see Driver.plan) must wait because too many own events are not
+// echoed yet. A peer echoes an event by creating a descendant of it. There are two exceptions:
 //
 //   - If all transactions are ordered, no peer has a reason to create events, so new transactions must not wait for an echo.
 //   - If there are new events from a supermajority, this node included, the limit does not apply. Otherwise, after a partition
@@ -244,7 +246,7 @@ func (d *Driver) makeEvent(p plan) bool {
 func (d *Driver) compose(others []*vertex) *event.Event {
 	c := &d.creator
 	e := &event.Event{Creator: d.self, Seq: c.seq + 1, BirthRound: d.engine.Pending()}
-	if d.engine.Alone() { // an engine without Config.Alone decides each round one event later, and must accept this event too
+	if d.engine.Alone() { // one round less, so that older releases, which decide each round one event later, can read the log
 		e.BirthRound = max(e.BirthRound-1, d.engine.Ancient())
 	}
 	learned := int64(0) // when the newest parent or transaction arrived, by this node's clock

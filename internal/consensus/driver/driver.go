@@ -47,7 +47,7 @@ import (
 // Config configures a driver. Members, Self, Domain and Source are required.
 type Config struct {
 	Members int          // nodes in the address book, 1 to event.MaxMembers
-	Self    int          // this node's index in the address book
+	Self    int          // this node's slot: its index in the current list of members
 	Domain  event.Domain // signed along with each event, so that it is invalid in other epochs
 	Epoch   uint64       // number of the epoch, from 0
 	Source  Source       // supplies the transactions of the events that this node creates ("own events")
@@ -207,9 +207,10 @@ func (l Limits) withDefaults() Limits {
 	return l
 }
 
-// margin is for how many decided rounds a missing parent must have been ancient before this node lets its own events descend from that
-// parent's child. If the path to the child leads through another creator's event, half the margin is enough, because that creator has
-// waited too. Nodes decide a round at different times, so with the full margin there they could all end up waiting for each other.
+// margin is a number of decided rounds. An event whose parent never arrived is inserted once that parent is ancient, but slower nodes still
+// wait for the parent. So own events descend from such an event only when the parent has been ancient for margin rounds. Half of that is
+// enough if another creator has already built on the event, because that creator has waited too. Nodes decide a round at different times,
+// so with the full margin in that case they could all end up waiting for each other.
 const margin = 4
 
 // never is a time that is not reached.

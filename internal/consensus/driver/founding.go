@@ -68,6 +68,7 @@ func (d *Driver) answersNeeded(answered int) int {
 }
 
 // ownEventsDeadline returns until when a node with an empty disk waits for peers to send it more of its own events, or 0 if it need not.
+// The argument met counts the nodes, this one included, that have answered without naming an own event that this node lacks.
 func (d *Driver) ownEventsDeadline(met int) int64 {
 	if !d.empty || d.boot.eventSeenAt == 0 || met == len(d.peers) {
 		return 0

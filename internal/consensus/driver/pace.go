@@ -18,9 +18,9 @@ const (
 	madeKept = 2048
 )
 
-// measure updates the estimated delay to a peer that has just echoed the given own event for the first time. If the cluster
-// was idle in between, the peer may have had no reason to create an event until it received the next own event, so the delay
-// is only known to lie in a range.
+// measure updates the estimated delay to a peer that has just echoed the own event with this sequence number for the first time. The delay
+// is half the time since that event was created. But if the cluster was idle in between, the peer may have had no reason to create an event
+// until it received the next own event. The delay may then be as short as half the time since that next event.
 func (d *Driver) measure(peer int, own uint64) {
 	p, c := &d.peers[peer], &d.creator
 	if own <= p.measured || own > c.seq || c.seq-own >= madeKept || own < c.first {

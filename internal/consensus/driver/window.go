@@ -404,7 +404,7 @@ func (w *window) extendsTip(e *event.Event) bool {
 // constant capacity, the slices need no heap allocation.
 const usualMembers = 32
 
-// members is a set of address-book indices.
+// members is a set of members, by slot.
 type members [event.MaxMembers / 64]uint64
 
 func (s *members) add(i int)      { s[i/64] |= 1 << (i % 64) }

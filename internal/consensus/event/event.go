@@ -32,7 +32,7 @@ type Signature [64]byte
 // Parent is an event's claim about one of its parents. The claim is hashed with the event. Consensus links the two events only
 // if the real parent matches every field; the decoder does not check that.
 type Parent struct {
-	Creator    int    // index in the address book
+	Creator    int    // the slot of the parent's creator
 	Seq        uint64 // the parent's sequence number
 	BirthRound uint64 // the parent's birth round
 	ID         ID
@@ -40,7 +40,7 @@ type Parent struct {
 
 // Event is one vertex of the hashgraph. It is immutable after Seal or Decode, and then safe for concurrent use.
 type Event struct {
-	Creator    int      // index of the creator in the address book
+	Creator    int      // the creator's slot: its index in the current list of members
 	Seq        uint64   // 1 for a creator's first event, then one more each
 	BirthRound uint64   // the creator's first undecided round at creation, 1 at the start; never below a parent's
 	Parents    []Parent // the creator's previous event (self-parent; none if Seq is 1), then at most one per other creator, ascending

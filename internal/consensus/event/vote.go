@@ -9,7 +9,7 @@ import (
 // Vote says that its creator reached the state with this digest at the end of a round. Enough equal votes certify
 // the state for a node that has to fetch it.
 type Vote struct {
-	Creator   int // index in the address book
+	Creator   int // the creator's slot: its index in the current list of members
 	Round     uint64
 	Digest    [sha256.Size]byte
 	Signature Signature

@@ -6,7 +6,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 )
 
-// facts are the results computed for an event, given the latest judges. docs/internals/consensus.md, sections Rounds and Seeing, defines the terms.
+// facts are the results computed for an event, given the latest judges. See docs/internals/consensus.md, sections Rounds and Seeing.
 type facts struct {
 	round        int64     // consensus.NegInf if the event takes no part in elections
 	parentRound  int64     // the highest round of its parents
