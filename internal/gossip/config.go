@@ -16,7 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// Handler receives events about peers. The calls for one peer never overlap and come in the order Connected, any number
+// Handler is told what peers do and send. The calls for one peer never overlap and come in the order Connected, any number
 // of Message, Disconnected, and so on; calls for different peers are concurrent.
 type Handler interface {
 	// Connected means that Send reaches the peer from now on.

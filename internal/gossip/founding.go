@@ -161,7 +161,7 @@ func (t *Transport) credible() int { return event.Members(len(t.members())).Faul
 // events, as after the loss of the other disks, all of those must name this book. If none has events, as in a new cluster, the book that
 // more members use wins; in a tie, the book with the lower hash wins.
 func (t *Transport) adoptsBook(book [sha256.Size]byte) bool {
-	unconfirmed := t.cfg.Absent() // all but those that have connected with this node's founding book and reported having no events
+	unconfirmed := t.cfg.Absent() // members not in this list are known to use this node's founding book and to have no events
 	same, holders, others, complete := t.bookAnswers.count(unconfirmed, book)
 	switch left := len(t.members()) - len(unconfirmed); {
 	case !complete || others > 0:

@@ -16,7 +16,7 @@ const frameHeader = 4
 const maxHello = 1024
 
 // maxPrealloc is the most memory that is allocated before a frame's body arrives; for a larger frame the buffer grows as data arrives. The
-// size is enough for an event with a full payload and its header.
+// size is enough for an event with 1 MiB of payload, the default of driver.Policy.MaxPayload.
 const maxPrealloc = 1<<20 + 64<<10
 
 // frameError reports an invalid frame. Unlike a connection error it is the peer's fault.

@@ -22,7 +22,7 @@ const helloSize = 1 + 2 + 32 + 8 + 8
 // hello is the first frame that each side sends on a connection. The dialler sends first; the answer repeats the dialler's generation.
 type hello struct {
 	version    byte
-	member     uint16   // sender's number in the cluster's first address book, or the constant newcomer
+	member     uint16   // sender's number in the cluster's first address book, or the constant newcomer if the sender joined later
 	book       [32]byte // hash of that address book
 	instance   uint64   // random ID of the sender's process
 	generation uint64   // counter that the dialler raises for each new connection with this peer

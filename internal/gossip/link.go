@@ -39,7 +39,7 @@ type link struct {
 //   - A peer that has restarted does not know its old connections: its new one wins.
 //   - A dialler dials only when it has no connection or has lost it, and raises the generation: the higher one wins,
 //     even if the other end has not noticed the loss.
-//   - If both dial at the same time, with the same generation, the one with the lower member number wins.
+//   - If both dial at the same time, with the same generation, the connection from the node that sorts first (Transport.rank) wins.
 func (l *link) beats(old *link) bool {
 	switch {
 	case l.instance != old.instance:

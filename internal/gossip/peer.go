@@ -43,8 +43,8 @@ type peer struct {
 	questions    *rate.Limiter // limits how often the peer is asked for the founding book; guarded by mu
 	blockedUntil time.Time     // the peer is blocked until then; guarded by mu
 	penalty      pace.Backoff  // how long the next offence blocks the peer; guarded by mu
-	replaced     *rate.Limiter // if the peer replaces links faster, another process may have this node's key; guarded by mu
-	returns      *rate.Limiter // if the peer's previous process reconnects faster, two processes have its key; guarded by mu
+	replaced     *rate.Limiter // links that the peer replaces; above this rate, another process may have this node's key; guarded by mu
+	returns      *rate.Limiter // returns of the peer's previous process; above this rate, two processes have its key; guarded by mu
 	former       uint64        // random ID of the peer's previous process; guarded by mu
 	stopped      bool          // no more links are accepted; guarded by mu
 	changed      time.Time     // when the peer last connected or disconnected; guarded by mu

@@ -62,8 +62,8 @@ func protocolOf(conn *quic.Conn) int {
 	return 2
 }
 
-// noticeOutdated logs that a node is about to be refused because it only has the old protocol. Its identity is not
-// proven yet, so only its address is logged.
+// noticeOutdated logs that a node is about to be refused because it only has the old protocol. The node has not proved its key yet, so the
+// log line names the member that is known to be at its address.
 func (t *Transport) noticeOutdated(client *tls.ClientHelloInfo) {
 	offered := client.SupportedProtos
 	if t.raised.Load() && slices.Contains(offered, protocol2) && !slices.Contains(offered, protocol3) {

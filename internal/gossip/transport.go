@@ -16,8 +16,8 @@
 // All methods may be called concurrently. [Transport.Run] owns every goroutine: one accepts connections, one handles each new
 // connection, one looks for other processes with this node's key, and each peer has two: one dials, the other receives and calls the
 // [Handler]. While connected, a peer has one more that sends, one that accepts requests, and one for each request, which calls the
-// [Server]. No lock is held during I/O, encoding or a call of handler or server, except the locks that keep Connected and
-// Disconnected in order while the [Roster] changes.
+// [Server]. No lock is held during I/O, encoding or a call of handler or server, with two exceptions: the locks that keep Connected and
+// Disconnected in order while the [Roster] changes, and a queue's lock while [View.Send] writes a small message without waiting.
 package gossip
 
 import (
@@ -119,7 +119,8 @@ func (t *Transport) Run(ctx context.Context) error {
 		}
 	}
 	defer func() { _ = conn.Close() }()
-	// With the key for stateless resets (RFC 9000 §10.3), a node that has crashed tells its peers that their old connections are dead.
+	// Stateless resets (RFC 9000 §10.3) let a restarted node tell its peers that their old connections are dead. That needs the same reset
+	// key in every run, so the key is derived from the node's own.
 	resetKey, err := tlsutil.Derive(t.cfg.Key, "foxmq gossip stateless reset")
 	if err != nil {
 		return fmt.Errorf("derive reset key: %w", err)

@@ -45,7 +45,7 @@ type lane struct {
 
 // peer is the state of a lane.
 type peer struct {
-	asking chan struct{} // capacity 1: only one question is sent at a time, so slow ones leave a stream free for fetching checkpoints
+	asking chan struct{} // capacity 1: one question at a time, so slow ones leave one of the two request streams free for checkpoints
 	older  time.Time     // when the peer last turned out not to support questions; guarded by asking
 
 	serving sync.Mutex
