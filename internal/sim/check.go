@@ -25,7 +25,7 @@ type checker struct {
 	common        state                   // the state after applying all decided rounds
 	shadow        shadow
 	snapshotVotes map[uint64]*snapshotVotes // by round
-	rng           *rand.Rand                // decides when a shadow starts; separate from the world's, so that shadows do not change a run
+	rng           *rand.Rand                // decides when a shadow (check_engines.go) starts; using World.rng would change the run
 	latency       []time.Duration
 	longest       time.Duration     // longest time between the first decisions of two consecutive rounds, while clients submit
 	at            int64             // when the last round was first decided
@@ -251,7 +251,7 @@ func (c *checker) status(h *host) {
 	}
 }
 
-// Bounds on the events that a node holds. All but maxRecent are the driver's default limits.
+// Bounds on the events that a node holds. All but maxRecent and maxMissing are the driver's default limits.
 const (
 	maxWaiting = 4096  // events that wait for a parent, per peer
 	maxRecent  = 1024  // events of a correct member that are not ancient: about 40 per round, for 26 rounds

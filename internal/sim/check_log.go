@@ -157,7 +157,8 @@ func (c *checker) recordStale(l *nodeRecord, e *event.Event) {
 	}
 }
 
-// rejoin resets the checker's record of a restarted node to the events on its disk. The node may not have sent all of them.
+// rejoin resets the checker's record of a restarted node to the events on its disk. Some may be new to the checker, because the node
+// crashed right after writing them.
 func (c *checker) rejoin(h *host, f *diskEvents) {
 	l, s := h.log, h.disk.snapshot()
 	before := l.persisted

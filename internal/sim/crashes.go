@@ -82,8 +82,8 @@ func (s *Scenario) cluster(r *rand.Rand) {
 	s.Sync = r.IntN(2) == 0
 }
 
-// restarts generates crashes at any moment. Disks are damaged one at a time, and only after everything that the node has sent
-// has reached the others. Otherwise the node would count as one of the f faulty members until its events are too old to be ordered.
+// restarts generates crashes at any moment. Disks are damaged one at a time, and a node with a damaged disk stays down until everything
+// that it has sent has reached the others. Otherwise it could fork, and would count as one of the f faulty members for a while.
 func (s *Scenario) restarts(r *rand.Rand, fate Fate) {
 	s.cluster(r)
 	s.Fate = fate
@@ -132,7 +132,7 @@ func rolling(s *Scenario, r *rand.Rand) {
 	s.Rolling, s.Away = true, pick(r, 5*s.Delay, 100*s.Delay)
 }
 
-// outage stops more than f nodes for hours.
+// outage stops more than f nodes for half an hour or an hour.
 func outage(s *Scenario, r *rand.Rand) {
 	s.cluster(r)
 	s.Gap = 1e9

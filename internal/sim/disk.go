@@ -99,7 +99,8 @@ func (d *disk) oldest() uint64 {
 	return s.Segment + 1 - uint64(s.Segments)
 }
 
-// append writes events to the log in one write. Like Store.Append, if each write is synced it delays the events until one is urgent.
+// append writes events to the log in one write. If each write is synced, it holds them back, as Store.Append does, until a call is urgent:
+// it has an event that this node has just created and is about to send.
 func (d *disk) append(events []*event.Event, urgent bool) error {
 	if d.synced && !urgent {
 		d.held = append(d.held, events...)

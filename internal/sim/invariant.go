@@ -51,7 +51,8 @@ const (
 	NoPanic           = "no panic"
 )
 
-// Invariants lists all invariants, in the terms of docs/internals/consensus.md. Those with number 0 concern a single node; the rest rely on them.
+// Invariants lists all invariants, in the terms of docs/internals/consensus.md. Those with number 0 are duties of a single node, on which
+// the others rely.
 var Invariants = []Invariant{
 	{1, Agreement, "the events that each correct node orders, with times and judges, are a prefix of one common log"},
 	{1, RoundsInOrder, "rounds are decided one after the other"},

@@ -19,7 +19,7 @@ const (
 	legend    = 72
 )
 
-// hues are the colours of successive rounds: a light one for events, and a full one for witnesses and judges.
+// hues are the colours of successive rounds: a light one that fills events, and a full one for outlines and to fill judges.
 var hues = [...]struct{ light, full string }{
 	{"#d9e8f6", "#22659e"},
 	{"#fbe3cd", "#b95e0d"},
