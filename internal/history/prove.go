@@ -76,8 +76,9 @@ func newVerifier(m *replica.Machine) verifier {
 	return verifier{next: 1} // without a tree nothing can be proven
 }
 
-// reach returns the highest index up to limit after which the tree's edge is known, and that edge. The index is 0 if there is none. If
-// entries are missing between limit and t.next, the only known edges are those that end with one of the full subtrees in t.edge.
+// reach returns the highest index up to limit after which the tree's edge is known, and that edge. The index is 0 if there is none. An edge
+// lists the roots of the tree's full subtrees, so dropping the last roots from t.edge gives earlier edges. If entries are missing between
+// limit and t.next, only those edges are known.
 func (t *verifier) reach(limit uint64) (uint64, merkle.Edge) {
 	if limit+1 >= t.next {
 		return t.next - 1, t.edge

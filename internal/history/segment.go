@@ -26,7 +26,7 @@ var errMalformed = errors.New("malformed segment")
 // segment holds the entries of consecutive indexes. Its data is append-only, so a copy of the struct is a consistent snapshot.
 type segment struct {
 	first, last  uint64
-	after, until int64  // in consensus time, no earlier segment's entry is later than after, and none of this one's than until
+	after, until int64  // consensus times: all entries of earlier segments are at or before after, this one's at or before until
 	data         []byte // nil: the data is only in the file
 	size         int64  // bytes on the disk
 	file         string // name of the file that holds the data, or the part that was written so far; "" if there is none

@@ -16,8 +16,8 @@ const (
 	holdTicks = 5
 )
 
-// onTick records the bridges' current position. It also seals (closes for appending) the open segment once that is older than the fraction
-// 1/segmentsPerLimit of Config.Age.
+// onTick adds the first index that the bridges still need to s.holds, which has that index for each of the last holdTicks ticks. It also
+// seals (closes for appending) the open segment once that is older than Config.Age/segmentsPerLimit.
 func (s *Store) onTick() {
 	s.disk.Lock()
 	defer s.disk.Unlock()

@@ -69,7 +69,8 @@ func (s *Store) flush(all bool) {
 	}
 }
 
-// save writes a segment unless it was removed. It returns false if the write fails. The caller holds s.disk.
+// save writes a segment, and returns false if that fails. It skips a segment that was removed, and skips the open one if the disk is nearly
+// full and no bridge needs the history. The caller holds s.disk.
 func (s *Store) save(g *segment) bool {
 	s.mu.Lock()
 	snapshot, open := *g, g == s.open

@@ -40,7 +40,7 @@ type Certificate struct {
 	Links  []Link       // the membership changes that lead from the cluster's first members to the members that voted
 }
 
-// Link is a membership change. Domain is the hash that was signed with the old members' votes, to bind these to their hashgraph.
+// Link is a membership change. Domain identifies the epoch in which the old members voted for it; their signatures cover Domain.
 type Link struct {
 	Domain event.Domain
 	Change *membership.Change
