@@ -24,7 +24,8 @@ const (
 	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than those it needs, which
 	// happens when gossip has brought newer ones. It also asks for a log again if the last read advanced it by this many rounds.
 	farBehind = 64
-	// activePatience is how long, in ns, a node without Config.Prove must have been active (see Node.active) before it stops reading a log.
+	// activePatience is how long, in ns, a node must have been active (making events, or only waiting for permission to) before it stops
+	// reading a log. With Config.Prove, a node that makes events waits instead until one of its transactions is ordered.
 	activePatience = int64(time.Second)
 )
 

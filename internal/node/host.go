@@ -29,7 +29,7 @@ type shared struct {
 
 	proof    proof                    // whether the cluster orders what this node submits
 	level    atomic.Uint64            // the state machine's level
-	deadline atomic.Pointer[deadline] // when the state machine's next timer expires; nil: it has none
+	deadline atomic.Pointer[deadline] // when the state machine next needs a transaction, to run timed work; nil: never
 	stale    atomic.Uint64            // count of own events that went stale, that is, will never be ordered
 	disputes atomic.Uint64            // how often a vote showed that members' states differ
 	restored atomic.Bool              // the data on disk has been read

@@ -14,8 +14,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// This file has the requests about machine levels; docs/internals/wire.md describes them. FoxMQ's first release does not know them, so a peer that
-// refuses them as malformed supports only level.First.
+// This file has the requests about machine levels; docs/internals/wire.md describes them. FoxMQ's first release does not know them, so a
+// peer that refuses them as malformed supports only level.First.
 
 // maxLevelAnswer bounds the answer to a request about levels, in bytes. Even a promise (a member's signed consent to a higher level)
 // that lists hundreds of members is shorter.

@@ -21,7 +21,7 @@ func (h *Host) Applied() (index uint64, ok bool) {
 func (h *Host) Waits() time.Duration {
 	oldest, _ := h.pool.Oldest()
 	if count, _ := h.pool.Load(); count == 1 && h.probeNumber.Load() == oldest+1 {
-		return 0 // ignore Probe's own no-op; otherwise the members of a slow cluster would make each other probe forever
+		return 0 // ignore Probe's own no-op: a reported wait makes the peers probe too, so a slow cluster would never stop probing
 	}
 	return time.Duration(h.Node().oldestWait())
 }

@@ -26,7 +26,7 @@ type loop struct {
 	newest        uint64            // sequence number of the newest own event
 	ticked        int64             // when the last replica.Tick was submitted
 	absences      liveness.Absences // how long peers have been unreachable
-	sparedUntil   []int64           // by slot (position in the list): no report as unresponsive before this time
+	sparedUntil   []int64           // by slot: this node does not report the member as unresponsive before this time
 	founding      foundingLog
 	resubmittedAt uint64         // the value of the field newest when the pool last resubmitted its transactions
 	records       []store.Record // reused buffer for the events being written
@@ -145,7 +145,7 @@ func (l *loop) readInputs() {
 	}
 }
 
-// updateHold tells the driver whether it may make events. It may not, for example, until it knows which own events the disk has lost.
+// updateHold tells the driver whether to stop making events, for example until the node knows which of its own events its disk has lost.
 func (l *loop) updateHold() {
 	if l.node.cfg.Disk != nil {
 		p := l.node.driverStatus.Load()

@@ -139,8 +139,8 @@ func (s *switcher) admitLearners() {
 	}
 }
 
-// askLearner asks one of the learners for links while this node has no quorum and knows no link. If it has missed the switch to their list,
-// and the other members have left, nobody else can tell it.
+// askLearner asks a learner for the signed proof (link) of a change of members, while this node has no quorum and knows no such proof. If
+// this node missed the change and the other old members have left, only the newcomers can tell this node about it.
 func (s *switcher) askLearner(ctx context.Context) {
 	n, r := s.node, s.node.peerSet.Load()
 	cutOff := int(n.connected.Load())+1 < n.quorum && len(n.links.known()) == 0

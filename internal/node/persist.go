@@ -47,9 +47,9 @@ func (l *loop) persist(r *driver.Ready) error {
 }
 
 // write appends events to the log. Own events must be durable at once, because no other node has them yet. So must all earlier events,
-// since own events refer to them. Events received later may be lost in a crash, as if they had never arrived: a supermajority has them, and
-// the same rounds are decided again. But while recovery is signing a state as the start of the next epoch, all events that lead to that
-// state must be durable, because no peer will send them again.
+// since own events refer to them. Events received after the last own one may be lost in a crash, as if they had never arrived: a
+// supermajority has them, and the same rounds are decided again. But while recovery is signing a state as the start of the next epoch, all
+// events that lead to that state must be durable, because no peer will send them again.
 func (l *loop) write(events []*event.Event) error {
 	sealing := l.node.recovery.Sealing()
 	if l.node.cfg.Disk == nil || len(events) == 0 && sealing == l.syncedForSeal {
@@ -93,8 +93,8 @@ func (l *loop) urgent(events []*event.Event) (urgent bool, err error) {
 const slowWrite = int64(5 * time.Millisecond)
 
 // rotate begins a new log segment if a checkpoint is due, and returns its number, or 0. The events in r go into the new segment, although
-// the snapshot already has some of them. They keep the segment from staying empty. An empty segment's number is reused, and snapshots are
-// stored by that number, so the next checkpoint would overwrite this one's snapshot before it is itself complete.
+// the snapshot already has some of them. The segment must not stay empty, because the next checkpoint would then get the same segment
+// number. Snapshots are stored by that number, so this checkpoint's snapshot would be overwritten before the next checkpoint is complete.
 func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 	n := l.node
 	now := n.cfg.Now()

@@ -16,8 +16,8 @@ const (
 	// purgeWithin is the time within which docs/history.md promises that an erased message is gone from the disk. A purge that takes
 	// longer is logged.
 	purgeWithin = time.Minute
-	// purgeMargin is how many further rounds after an erasure are purged too, since a copy of the erased message may still be on its
-	// way: a node submits what it reads from the history for a persistent session.
+	// purgeMargin is how many further rounds after an erasure are purged too, since their events may hold a copy of the message: to deliver
+	// history to a persistent session, a node submits the messages again in a transaction.
 	purgeMargin = 8
 	// purgeGrace is how long a purge waits so that slow peers can still get the events, and need not fetch a checkpoint instead.
 	purgeGrace = 5 * time.Second

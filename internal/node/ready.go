@@ -132,8 +132,8 @@ func (n *Node) lagTime() int64 {
 }
 
 // trackProgress records since when the node has been lagging. It revokes the proof if the node has no quorum, has lagged for long, or if
-// too few members now make events. The last condition revokes it only once, when it becomes true: peers are slow to report that they make
-// events again, and an ordered tick shows that sooner.
+// too few members now make events. The last condition revokes the proof only at the moment when it becomes true. Peers are slow to report
+// that they make events again, so a tick that is ordered meanwhile must count as proof.
 func (l *loop) trackProgress(s *driver.Status) {
 	n := l.node
 	n.oldestWait()

@@ -20,7 +20,7 @@ type Status struct {
 	Members   int    `json:"members"`   // size of the current list
 	Connected int    `json:"connected"` // peers that messages can be sent to
 	Quorum    bool   `json:"quorum"`    // submitted commands can be ordered soon; see Node.Quorum
-	State     string `json:"state"`     // observing, lost, behind, waiting, active, doubled (key used twice), learning or leaving
+	State     string `json:"state"`     // starting, observing, lost, behind, waiting, active, doubled (key used twice), learning, leaving
 	Round     uint64 `json:"round"`     // the round that is being decided
 	Epoch     uint64 `json:"epoch"`     // how often the cluster has gone through recovery
 	Index     uint64 `json:"index"`     // index of the last applied transaction
@@ -42,13 +42,13 @@ type Status struct {
 	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature
 	Dropped       uint64         `json:"dropped"`               // events that the driver refused or dropped because of a limit
 	Disputes      uint64         `json:"disputes"`              // how often a vote showed that members' states differ
-	Double        uint64         `json:"double"`                // sequence number of an event that another process signed with this node's key; 0: none
+	Double        uint64         `json:"double"`                // number of an event that another process signed with this node's key; 0: none
 	Disk          string         `json:"disk"`                  // why nothing can be written; empty: no problem
 	Withdrawn     string         `json:"withdrawn"`             // why the node has closed its clients and admits none; empty: it serves them
 	Deaths        uint64         `json:"deaths"`                // how often this node was declared dead
 	Catchup       int            `json:"catchup"`               // percentage fetched of a checkpoint or log; 100 if none is being fetched
 	Level         LevelStatus    `json:"level"`                 // the state machine's level, and the progress towards the next
-	ClockAhead    *time.Duration `json:"clock_ahead,omitempty"` // how far the system clock is ahead of the members' median, in ns; nil: unknown
+	ClockAhead    *time.Duration `json:"clock_ahead,omitempty"` // ns that the system clock is ahead of the members' median; nil: unknown
 	Machine       replica.Counts `json:"machine"`
 
 	Peers []PeerStatus `json:"peers"` // all other members, in list order; empty until consensus has started
@@ -155,9 +155,9 @@ func (n *Node) Quorum() bool {
 		int(n.connected.Load())+1 >= n.quorum
 }
 
-// Stalled reports whether nothing more is ordered, because too few peers are connected or ordering has stopped permanently. A node that
-// makes no events yet after its start is not stalled: it may still have to apply many transactions that are already ordered. A node whose
-// key another process uses is not stalled either, because the other members continue.
+// Stalled reports whether nothing more is ordered, because too few peers are connected, the log cannot be written, or ordering has stopped
+// for good. A starting node that makes no events yet is not stalled: it may still have many ordered transactions to apply. Nor is a node
+// whose key another process uses, because the other members continue.
 func (n *Node) Stalled() bool {
 	p := n.driverStatus.Load()
 	return p != nil && takesPart(p.State) && !n.Quorum()

@@ -70,7 +70,7 @@ func (l *loop) suspect(now int64) {
 		return member != l.node.cfg.Self && !l.node.peers[member].connected && s.connections && !s.mine
 	})
 	for member, s := range *members {
-		if !s.connections { // a member that has caught up admits clients before this node learns of it; do not suspect it at once
+		if !s.connections { // a member admits clients as soon as it has caught up, but this node learns that later: allow time for it
 			l.sparedUntil[member] = now + l.absences.Timeout/2
 		}
 	}

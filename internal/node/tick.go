@@ -12,7 +12,8 @@ import (
 // each node waits for the previous member in the list to submit a tick.
 const tickInterval = int64(time.Second)
 
-// The state machine's running clock needs punctual ticks. While it runs, these times replace tickInterval.
+// The state machine's running clock times delayed messages, claims and the like. It leaves out pauses in which nothing was ordered, so it
+// needs the next transaction within a short time, the beat. While something waits for that clock, these times replace tickInterval.
 const (
 	beatInterval = int64(20 * time.Millisecond)  // the shortest time between two ticks of a node
 	beatStagger  = int64(200 * time.Millisecond) // how long each node waits for the one before it
@@ -22,7 +23,7 @@ const (
 type deadline struct {
 	at   int64
 	node int
-	beat int64 // the running clock's beat, at least 1; 0 if that clock stands still
+	beat int64 // the running clock's beat in ns, at least 1; 0 if nothing waits for that clock
 }
 
 // watchDeadline copies the state machine's deadline for the consensus loop. The applier calls it before handleOwnResults, so that the loop
@@ -121,8 +122,8 @@ func (l *loop) tick(now int64) {
 	}
 }
 
-// submitTick submits a tick if the pool is empty, so that rounds are decided. A peer that keeps asking for a checkpoint thus causes no
-// more load than one client.
+// submitTick submits a tick if the pool is empty, so that rounds are decided. Since it adds nothing to a pool that is in use, frequent
+// calls, as for a peer that keeps asking for a checkpoint, cause no more load than one client.
 func (n *Node) submitTick() {
 	if count, _ := n.pool.Load(); count == 0 {
 		_ = n.pool.TrySubmit(fair.Key{}, &replica.Tick{}, replica.Token{}) // fails if the pool is full

@@ -176,7 +176,7 @@ func (a *Applier) flush() {
 	a.cfg.Calls.serveSome(a)
 }
 
-// release empties the batch and drops its references to messages and tokens.
+// release empties the batch and drops its references to messages and to their submitters (replica.Token).
 func (a *Applier) release() {
 	for i := range a.results {
 		effects := a.results[i].Effects

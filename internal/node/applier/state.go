@@ -67,7 +67,7 @@ type Progress struct {
 	Chain  atomic.Pointer[checkpoint.Chain] // identifies the stream up to the last applied event
 	Index  atomic.Uint64                    // index of the last transaction that the Consumer has seen
 	Time   atomic.Int64                     // consensus time of that transaction
-	Gaps   atomic.Int64                     // Machine.Gaps at that time
+	Gaps   atomic.Int64                     // total length of the cluster's long pauses until then, in ns (Machine.Gaps)
 	Counts atomic.Pointer[replica.Counts]   // Machine.Counts at that time
 }
 

@@ -125,7 +125,8 @@ func (c *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]by
 			return nil, err
 		}
 		c.mu.Lock()
-		// Without this check, two members that wait for a third one's acknowledgement would wake each other without a pause.
+		// Waking Run makes it send reports at once. Without this check, two members that wait for a third one to answer would wake each
+		// other in an endless loop.
 		nothingNew := c.rules.Link(&c.report) != nil && c.acknowledged[peer] == c.report.Next
 		if c.rules.Record(s, c.cfg.Now()); !nothingNew && c.rules.Link(&c.report) != nil {
 			c.Wake()

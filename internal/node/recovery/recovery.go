@@ -103,7 +103,7 @@ type Coordinator struct {
 	left         bool                 // the node has followed a link to the next epoch, and sends no more reports; guarded by mu
 	ended        bool                 // the node may vote for a change of members, so it must not seal a state; guarded by mu
 	report       event.RecoveryReport // this node's signed report; guarded by mu
-	acknowledged []event.Domain       // by slot: the Next field of this node's last report that the peer has answered; guarded by mu
+	acknowledged []event.Domain       // by slot: this node's seal (report.Next) in the last report that the peer answered; guarded by mu
 	lastLogged   string               // the reason that was last logged; guarded by mu
 	behindSince  int64                // since when a peer has been ahead while no event arrived; 0: no such peer; guarded by mu
 }
@@ -151,8 +151,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 // Wake makes Run check at once.
 func (c *Coordinator) Wake() { c.news.Raise() }
 
-// updateReport updates this node's recovery report and returns it, signed. The result concerned is true if any member needs recovery. If
-// the report says that the node has lost events or sealed a state, that is written to disk first.
+// updateReport updates this node's recovery report and returns it, signed. The result concerned is true if any member may need recovery, or
+// a connected one has not reported yet. If the report says that the node has lost events or sealed a state, that is written to disk first.
 func (c *Coordinator) updateReport(ctx context.Context) (s event.RecoveryReport, concerned bool, err error) {
 	me := c.self(ctx)
 	c.mu.Lock()

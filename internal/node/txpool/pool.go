@@ -55,7 +55,7 @@ type Pool struct {
 // transaction is a command in the pool.
 type transaction struct {
 	command []byte
-	token   replica.Token
+	token   replica.Token // the submitter's tag, which is returned with the result
 	connect bool
 	split   bool          // it is sent in pieces
 	piece   uint8         // the number of this piece
@@ -285,8 +285,8 @@ func (p *Pool) Packed(id event.ID) {
 	p.filled = nil
 }
 
-// Salt makes Fill add random bytes (a salt) to each transaction from now on. The state machine must be at a level that supports receipts,
-// the proofs that a message was ordered.
+// Salt makes Fill add random bytes (a salt) to each transaction from now on, so that nobody can guess a short payload from its hash in a
+// receipt. The state machine must be at a level that supports receipts.
 func (p *Pool) Salt() {
 	var seed [32]byte
 	_, _ = crand.Read(seed[:]) // never fails
