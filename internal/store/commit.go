@@ -29,9 +29,9 @@ type Checkpoint struct {
 	Untrimmed bool
 }
 
-// Commit writes and syncs a checkpoint, syncs the log before c.Segment, and then removes old segments. Commit may run concurrently with
-// every method but another Commit. After an error the checkpoint on disk is usually the previous one, but may be the new one; the next call
-// must include the changes of the failed call.
+// Commit writes and syncs a checkpoint, syncs the segments below c.Segment, and then removes old segments. Commit must not run concurrently
+// with Trim, Purge or another Commit. After an error the checkpoint on disk is usually the previous one, but may be the new one; the next
+// call must include the changes of the failed call.
 func (s *Store) Commit(c Checkpoint) error {
 	if s.installed.Load() {
 		return ErrInstalled

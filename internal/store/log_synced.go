@@ -12,7 +12,7 @@ import (
 const nameSynced = "SYNCED"
 
 // recordEvery is how often SYNCED is written while a log grows, at the cost of two syncs each time. If peers have the log's data too, the
-// file is written only at a clean stop. Damage after the position in the file is attributed to a power loss.
+// file is written only at a clean stop. After a reboot, damage past the file's position is blamed on a power loss.
 const recordEvery = time.Second
 
 // syncedEnd is the end of the synced log at one time. The zero value means unknown.

@@ -78,8 +78,9 @@ func (s *Store) removeUnsynced() error {
 }
 
 // nameInode is a file that contains its own inode number and creation time. In a copy of the directory they do not match the file. So a
-// node can tell that it was restored from a backup, and lacks any records that it appended later. The file is recreated after every start,
-// so that a backup that is copied over the original files does not match either.
+// node can tell that it was restored from a backup, and lacks any records that it appended later. Copying a backup over the original files
+// keeps their inode numbers. To detect that too, each run of the node creates the file anew, so that a backup from an earlier run holds
+// outdated values.
 const nameInode = "PLACE"
 
 func (s *Store) inodePath() string { return filepath.Join(s.cfg.Dir, nameInode) }

@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// The format of a segment; see docs/internals/disk.md. Magic, version and checksum have the same offsets in all versions, so that a damaged header is
-// not mistaken for the header of another version.
+// The format of a segment; see docs/internals/disk.md. Magic, version and checksum have the same offsets in all versions, so that a damaged
+// header is not mistaken for the header of another version.
 const (
 	segmentMagic   = "FoxMQlog"
 	segmentVersion = 1

@@ -21,7 +21,7 @@ import (
 type Durability int
 
 // With Flush, a killed process loses nothing, and a power loss destroys at most what was appended in the last FlushInterval. With Sync,
-// nothing is lost in either case.
+// neither loses an urgent record (one that this node created) or any record before it; see Store.Append.
 const (
 	Flush Durability = iota // in the background, every Config.FlushInterval
 	Sync                    // before Append returns
@@ -42,16 +42,16 @@ type Config struct {
 	// The defaults are 24 h and 4 MiB.
 	ScrubInterval time.Duration
 	ScrubRate     int64
-	// Replicated means that peers have the data too, so Open may cut a log at damage in its middle. If it is false, Open leaves such a log as
-	// it is and fails.
+	// Replicated means that peers have the data too, so Open may cut a log at damage in its middle. If it is false, Open leaves such a log
+	// as it is and fails, unless a power loss explains the damage.
 	Replicated bool
 	// Ours reports whether a record belongs to this node's cluster. Open removes the first segment that begins with another cluster's record,
 	// and all later segments. If Ours is nil, every record belongs.
 	Ours func(record []byte) bool
 	// Used, if not nil, is called once, before the first urgent record (one that this node created) is appended.
 	Used func()
-	// First reports whether a record can be the first one in the log of a new directory. If it can, the log is complete, and a damaged state
-	// can be rebuilt from it. If First is nil, the state is never rebuilt.
+	// First reports whether a record can be the first that a new node ever logs. If the log begins with such a record, the log is complete,
+	// and a damaged state can be rebuilt from it. If First is nil, the state is never rebuilt.
 	First func(record []byte) bool
 	// StopOnDamage makes Run end when a scrub finds the state damaged, so that the directory can be set aside at once.
 	StopOnDamage bool
@@ -123,7 +123,7 @@ type Recovered struct {
 }
 
 // Open opens or creates a data directory. It finishes an interrupted Install. If damage leaves no usable checkpoint, the error is a
-// *CorruptError, and the directory should be set aside (SetAside). Unless Config.Replicated is set, any other damage is an error too.
+// *CorruptError, and the directory should be set aside (SetAside). For damage in the middle of the log, see Config.Replicated.
 func Open(cfg Config) (*Store, error) {
 	return openStepped(cfg, func(string) {})
 }

@@ -70,8 +70,8 @@ func parseVersion(text string) (v version, ok bool) {
 // errNoVersion means that a directory is new.
 var errNoVersion = errors.New("the directory is empty")
 
-// readVersion reads VERSION. A directory with other files but no VERSION is refused; an empty VERSION is a *CorruptError. It looks for the
-// other files first, because a node that is creating the directory writes VERSION before them.
+// readVersion reads VERSION. A directory with a state or log but no VERSION is refused; an empty VERSION is a *CorruptError. A node that
+// creates the directory writes VERSION first. So VERSION is read last, or a directory that is just being created could be refused.
 func readVersion(dir string) (version, error) {
 	holds := ""
 	for _, name := range []string{nameState, nameLog} {
