@@ -29,7 +29,7 @@ type QueueSettings struct {
 type Queue struct {
 	Name string `json:"name" jsonschema:"clients join the queue by subscribing to $queue/<name>"`
 	QueueSettings
-	Owner     string    `json:"owner" jsonschema:"the account that the queue is charged to, by its label in GET /v1/quotas"`
+	Owner     string    `json:"owner" jsonschema:"the user, bridge or operator whose share the queue counts against, as the field label of GET /v1/quotas names it"`
 	Members   int       `json:"members" jsonschema:"the queue's subscribers, connected or not"`
 	Waiting   int       `json:"waiting" jsonschema:"messages that are not assigned to a subscriber yet"`
 	InFlight  int       `json:"in_flight" jsonschema:"messages that subscribers have not acknowledged yet"`

@@ -14,10 +14,11 @@
 //	connect         CONNECT: checks, takeover of an older connection, admission, redirection
 //	auth            logins, permissions, bans, offences
 //	receive         the reader's loop, and acknowledgements from the client
-//	publish         PUBLISH on its way into the stream, its instructions (conditions, timers) and their answer
+//	publish         PUBLISH on its way into the stream, its instructions (conditions, timers), and the result that the publisher gets
 //	notice          messages from the cluster to one connection
-//	claim           claims on names, and the node's proof that it may serve their holders
-//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages, snapshots, holders and presence, work queues, receipts, $SYS
+//	claim           claims on names; a node that is cut off from the cluster disconnects the clients that hold one
+//	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one (foxmq-snapshot), the topics
+//	                that show who holds a claim and who is connected, work queues, receipts, $SYS
 //	history         subscriptions that read old messages
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together
@@ -33,7 +34,8 @@
 //
 // Each client has a reader goroutine, which exists as long as the connection. A writer goroutine runs while there is something to send, and
 // another goroutine submits the commands that had to wait because the stream was full. Only a few readers may handle packets at a time
-// (package netio), so a reader that is doing so must block on nothing but a mutex. Observing hooks run on one more goroutine per client.
+// (package netio), so a reader that is doing so must block on nothing but a mutex. The hooks Connected, Disconnected and Delivered run on
+// one more goroutine per client.
 //
 // Applied and the functions given to State.Do run on the node's apply goroutine, which owns the subscriptions and the table of
 // client ids. It holds a client's mutex only briefly and never waits for a socket. No mutex is held during I/O or a call of the

@@ -6,5 +6,6 @@
 //
 // # Concurrency
 //
-// A Watched, a ConfigFile and a Watcher's Run must be used by one goroutine at a time. Watcher.Reload may be called from any goroutine.
+// [Watched], which detects changes to one file, and [ConfigFile] are not safe for concurrent use. One goroutine calls [Watcher.Run]; any may
+// call [Watcher.Reload].
 package files
