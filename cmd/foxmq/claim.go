@@ -84,7 +84,7 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 	if !isTerminal(cmd.InOrStdin()) { // the system stops a process that reads the terminal from outside the foreground process group
 		child.Stdin = cmd.InOrStdin()
 	}
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // the command would inherit an ignored signal, but not a handled one
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // handle it instead of ignoring it, or the command would ignore it too
 	ignoreSuspend()
 	err := child.Run()
 	if lost := context.Cause(claim.Context); lost != nil {

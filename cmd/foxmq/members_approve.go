@@ -119,7 +119,7 @@ func (c *change) check(cmd *cobra.Command, present *presentList, next *membershi
 }
 
 // approve asks the nodes to approve an address book, and prints the result. Without --wait, it waits for the new list to take effect only
-// if enough members have already approved it. It must not wait otherwise, since a script may start the new members only after it returns.
+// if the change is already decided. Otherwise waiting could block a script that starts the new members after this command returns.
 func (c *change) approve(cmd *cobra.Command, present *presentList, book *addressbook.Book, path string) error {
 	text, err := book.Text()
 	if err != nil {

@@ -18,7 +18,7 @@ type quorumForecast struct {
 
 	missing, unresponsive []int // current members that are not active: not connected, or connected but lagging
 	leaving               []int // active members that are not in the next list
-	blocking              []int // leaving members whose address a new member takes over, which can start only after they stop
+	blocking              []int // leaving members that must stop before a new member can start at the same address
 	spare                 int   // how many more members can stop before the current list loses its quorum; negative if it is lost
 
 	available     int  // how many members of the next list can run without any current member stopping

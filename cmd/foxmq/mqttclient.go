@@ -51,7 +51,8 @@ func link(cmd *cobra.Command, c *cli.Connection, resume bool) (client.Link, erro
 	return l, err
 }
 
-// cleanLink refuses to resume a session. It is for commands that wait for a notice, which the session's queued messages would hold up.
+// cleanLink returns the connection settings for a new session, and rejects -c. It is for commands that wait for a message from the cluster
+// itself, such as the grant of a claim. A resumed session's queued messages would delay that message.
 func cleanLink(cmd *cobra.Command, c *cli.Connection) (client.Link, error) {
 	if !c.Fresh() {
 		return client.Link{}, usagef("%s cannot resume a session; leave out -c, and use another --id", cmd.CommandPath())

@@ -195,7 +195,7 @@ func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]b
 		}
 	}
 	if sources == 0 && p.instructions.Cancel != "" {
-		sources++ // it needs no message
+		sources++ // --cancel needs no message
 	}
 	if len(args) > 0 || sources != 1 {
 		return nil, usagef("want one message: foxmq pub TOPIC MESSAGE, or one of -m, -f, -l, -s and -n")
