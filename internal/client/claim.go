@@ -12,7 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// ClaimKeepAlive is the usual keep alive of a connection that claims, in seconds. The lease is twice as long.
+// ClaimKeepAlive is the usual keep alive of a connection that holds a claim, in seconds. By default the lease is twice the keep alive.
 const ClaimKeepAlive = 5
 
 // Claim is a name that a connection holds.
@@ -30,7 +30,7 @@ type Claim struct {
 	pings  sync.WaitGroup
 }
 
-// Acquire waits in line for a name until it holds it, or ctx ends. If the connection is lost meanwhile, it gets in line again. The
+// Acquire waits in line until this client holds the name, or ctx ends. If the connection is lost meanwhile, it gets in line again. The
 // properties are those of the SUBSCRIBE. The function onWaiting is called when the client has to wait. The caller must release the claim,
 // also after it was lost.
 func Acquire(ctx context.Context, link Link, name string, properties mqtt.UserProperties, onWaiting func()) (c *Claim, err error) {
@@ -89,9 +89,9 @@ func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserPro
 	return err
 }
 
-// watch pings the server until the claim can no longer be trusted, and returns the reason. It gives up one keep alive after sending the last
-// ping that was answered, so half of the lease is left. It leaves the connection open: closing it would hand the name over at once, before
-// the holder has stopped its work.
+// watch pings the server until the claim can no longer be trusted, and returns the reason. Its deadline is one keep alive after the last
+// answered ping was sent. The default lease is two keep alives, so the holder has time to stop its work. The connection stays open, because
+// closing it would pass the name to the next holder at once.
 func (c *Claim) watch() error {
 	interval := c.conn.interval()
 	for confirmed := time.Now(); ; {
@@ -111,7 +111,7 @@ func (c *Claim) watch() error {
 	}
 }
 
-// Release ends the context and gives the name up. If the claim was still held, Release waits briefly until that is ordered.
+// Release ends the context and gives the name up. If the claim was still held, it waits briefly for the cluster to order the release.
 func (c *Claim) Release() {
 	held := c.Context.Err() == nil
 	c.end(ErrClosed)

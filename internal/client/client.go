@@ -42,7 +42,8 @@ type Options struct {
 	ManualAck bool
 	// Positions asks the server for the stream position of each publish at QoS 1 or 2. An in-process connection reports it anyway.
 	Positions bool
-	// Agreement refuses a server that does not name its machine level. Such a server would pass instructions on as ordinary properties.
+	// Agreement makes a Link refuse a server that lacks conditions, claims, senders and timers: one whose CONNACK names no machine level.
+	// Such a server would ignore a message's Instructions, and forward them to subscribers as ordinary user properties.
 	Agreement bool
 	// OnUnmatched, if set, is called when the server answers a publish with "no matching subscribers" (0x10), before the publish
 	// completes.
@@ -79,7 +80,7 @@ type RefusedError struct {
 	First  uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
 
 	Failed string   // the condition of a PUBLISH that did not hold, or ""
-	Found  Position // the version that this condition found; zero if there is none
+	Found  Position // the version of the retained message that this condition found; zero if there is none
 }
 
 // Error implements error.

@@ -69,7 +69,7 @@ func (e *Election) await(ctx context.Context, link *Link, reached bool) error {
 	return link.attempt(ctx, func() (bool, error) { return reached, e.watch(ctx, link) })
 }
 
-// backOff pauses after a connection that lasted for the time "connected" has ended. It returns false if ctx ends.
+// backOff pauses before the next election, and returns false if ctx ends. The argument connected is how long the last connection lasted.
 func (e *Election) backOff(ctx context.Context, takenOver bool, connected time.Duration) bool {
 	if connected > e.pause {
 		e.backoff.Reset()

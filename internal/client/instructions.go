@@ -15,8 +15,8 @@ import (
 // ErrNoAgreement means that Options.Agreement is set, and the server's CONNACK names no machine level.
 var ErrNoAgreement = errors.New("the server has no conditions, claims, senders or timers; they take MQTT 5 and FoxMQ at machine level 7")
 
-// ResendWindow is how long after its first sending a message with Instructions.Once can safely be sent again. The cluster remembers the ID
-// for two minutes; the difference allows for inexact clocks.
+// ResendWindow is how long a message with a deduplication ID (Instructions.Once) can safely be resent, counted from the first attempt. The
+// cluster remembers the ID for two minutes; the window is shorter to allow for inexact clocks.
 const ResendWindow = 100 * time.Second
 
 // Instructions tell the cluster whether and when to publish a message. Each field is a user property, such as foxmq-if.
@@ -75,8 +75,9 @@ func (r *resending) expired() bool {
 	return r.unknown && !r.until.IsZero() && time.Now().After(r.until)
 }
 
-// misleads reports whether an earlier attempt may have taken effect although this one was refused. Only a failed condition rules that out,
-// and only while the cluster remembers the message's ID: otherwise the condition may have failed because of the earlier attempt.
+// misleads reports whether an earlier attempt may have taken effect although this one was refused. A failed condition rules that out while
+// the cluster remembers the message's ID, since the cluster would have recognized the repeat instead of checking the condition. Without a
+// remembered ID, the earlier attempt itself may have made the condition fail.
 func (r *resending) misleads(refused *RefusedError) bool {
 	return r.conditional && r.unknown && (refused.Failed == "" || !time.Now().Before(r.until))
 }
@@ -87,7 +88,8 @@ type Sender struct{ User, ClientID string }
 // senderProperty, with the value 1, makes the messages of a SUBSCRIBE name their senders.
 const senderProperty = "foxmq-sender"
 
-// takeSender moves the sender from the user properties to r.Sender. Without senderProperty, a publisher could have forged these.
+// takeSender moves the sender from the user properties to r.Sender. Trust it only if the SUBSCRIBE had senderProperty: otherwise the
+// publisher may have set these user properties itself.
 func (r *Received) takeSender() {
 	found := map[string]string{}
 	r.Forward = mqtt.CutUserProperties(r.Forward, func(name, value string) bool {

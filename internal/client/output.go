@@ -48,8 +48,8 @@ func (o *output) wake() {
 	o.change.Broadcast()
 }
 
-// appendNow adds a packet even if the buffer is full. That is safe for the reading goroutine, which adds at most one answer per packet
-// read.
+// appendNow adds a packet even if the buffer is full. It is for acknowledgements and pings, which are small and must not block the reading
+// goroutine.
 func (o *output) appendNow(f func([]byte) []byte) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

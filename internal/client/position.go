@@ -64,7 +64,7 @@ type bookmark struct {
 }
 
 // hasPosition reports whether a message shows how far the subscriber has read. Direct messages to a client ($to/<client id>) do not,
-// because they are delivered ahead of older messages from the history.
+// because they are delivered ahead of older messages from the history. Nor do the cluster's own messages (topic.IsNotice).
 func hasPosition(p *mqtt.Publish) bool {
 	return bytes.Contains(p.Forward, []byte("foxmq-index")) && !strings.HasPrefix(p.Topic, "$to/") && !topic.IsNotice(p.Topic)
 }

@@ -28,7 +28,7 @@ type Reader struct {
 // reading is a connection of a Reader.
 type reading struct {
 	conn     *Client
-	complete chan struct{} // capacity 1: the snapshot's marker has arrived
+	complete chan struct{} // capacity 1: the server has sent all retained messages
 
 	mu    sync.Mutex
 	id    uint32               // the subscription identifier, which tells this read's messages from those of earlier reads; guarded by mu
@@ -100,7 +100,7 @@ func (r *Reader) Close() {
 	}
 }
 
-// read subscribes, collects messages up to the snapshot's marker, and unsubscribes.
+// read subscribes, collects retained messages until the server marks their end with a message on topic.Snapshot, and unsubscribes.
 func (c *reading) read(ctx context.Context, filter string, qos byte) ([]*Received, error) {
 	const maxID = 1<<28 - 1
 	found := map[string]*Received{}

@@ -164,7 +164,7 @@ func (s *Subscriber) wasGranted() bool {
 	return s.granted
 }
 
-// Ready returns a channel that is closed when the first SUBSCRIBE has been granted, or when another client holds the Feed's Election.
+// Ready returns a channel that is closed when the first SUBSCRIBE has been granted, or when another client has won Feed.Election.
 func (s *Subscriber) Ready() <-chan struct{} { return s.ready }
 
 // Done returns a channel that is closed when the Subscriber has ended: by Close, or for a reason that Err returns.

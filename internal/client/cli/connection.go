@@ -30,7 +30,7 @@ type Connection struct {
 	Properties Properties
 	Topic      string // the topic in the URL of -L, or ""
 	Quiet      bool
-	MustFinish bool // scripts take the exit code 0 for a result, such as a won bid, so an interruption is an error
+	MustFinish bool // an interruption is an error, because scripts would read exit code 0 as success
 
 	settings settings
 	login    login
