@@ -14,7 +14,7 @@ const (
 )
 
 // ConnectionLimit returns the wanted number of connections, or fewer if the limit on open files does not allow that many. Go has already
-// raised that limit as far as the system permits.
+// raised the limit on open files as far as the system permits.
 func ConnectionLimit(wanted int, log *zap.Logger) int {
 	files, bounded := fileLimit()
 	if !bounded {

@@ -57,7 +57,7 @@ func (e *BrokerEnd) Ordered(code mqtt.ReasonCode, index uint64, number uint32, a
 	}
 }
 
-// Explained tells the program why its next PUBLISH is refused. It does not block.
+// Explained tells the program the reason for the refusal that the next call of Ordered reports. It does not block.
 func (e *BrokerEnd) Explained(reason string, properties mqtt.UserProperties) {
 	if f := e.peer.explained.Load(); f != nil {
 		(*f)(reason, properties)

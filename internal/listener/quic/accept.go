@@ -34,8 +34,8 @@ func (l *Listener) accept(inner acceptor) error {
 	}
 }
 
-// expect starts another goroutine that waits in Accept, if fewer of them wait than the given number of connections that have not opened a
-// stream yet. If a handshake fails, the goroutine that was started for it waits for the next connection.
+// expect makes sure that a goroutine waits in Accept for each connection that has not opened a stream yet; the argument is their number. If
+// a handshake fails, the goroutine that was started for it waits for the next connection.
 //
 // Only quic-go's own goroutine calls expect, and it has ended once Accept returns an error. So no call races with connectionGroup.Wait.
 func (l *Listener) expect(connections int64) {

@@ -59,8 +59,8 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// linger returns how long to stay open after Close. A lost packet is sent again after a probe timeout (RFC 9002 §6.2), which doubles
-// each time, so this allows for three losses in a row.
+// linger returns how long to stay open after Close. A lost packet is sent again after a probe timeout (RFC 9002 §6.2), which doubles each
+// time. So eight timeouts allow for three losses in a row (1+2+4).
 func (c *Conn) linger() time.Duration {
 	path := c.conn.ConnectionStats()
 	probe := path.SmoothedRTT + 4*path.MeanDeviation + maxAckDelay

@@ -10,7 +10,7 @@ const (
 
 // Other prefixes that the broker reserves.
 const (
-	ProgramPrefix = "$foxmq/"        // begins the topics and client IDs of programs that embed a node
+	ProgramPrefix = "$foxmq/"        // begins the cluster's own topics (agreement.go), and topics and client IDs of embedding programs
 	ReceiptPrefix = "$SYS/receipts/" // begins a topic that requests a receipt, the proof that a message was ordered
 )
 

@@ -65,7 +65,8 @@ func mismatch(name string, start, plus int, want string, more bool) (string, boo
 	return skip(name, plus)
 }
 
-// skip returns the first string after all names below name[:plus], where plus ends the level that the last + matched. Without a + it fails.
+// skip returns the first string after all names that begin with name[:plus] and a slash. The offset plus is the end of the level that the
+// filter's last + matched. If no + has matched, plus is negative and skip returns false.
 func skip(name string, plus int) (string, bool) {
 	if plus < 0 {
 		return "", false

@@ -6,16 +6,16 @@
 //   - Over a restart it advances by the time that really passed, as long as the computer itself was not rebooted. For
 //     that, a file relates the cluster's time to the computer's uptime.
 //
-// Differences below Tolerance are ignored, so that small corrections of the system's clock take effect.
+// Differences below Tolerance are ignored. So after a restart the clock starts at the system's time, unless that is far from the file's.
 //
 // # Why the clocks do not keep pushing each other forward
 //
 // The cluster's time is a median that lies between the times of two correct members. A clock that is behind jumps to that median, so it
 // never overtakes the fastest correct clock. A faulty member's clock can neither pull the others ahead nor hold them back.
 //
-// There is one exception. If the median does not rise, each transaction advances the cluster's time by a microsecond. More than a million
-// transactions a second, which a faulty member can produce, therefore push the cluster's time ahead of all clocks. The clocks then jump to
-// that time. If they did not, the cluster's time would stand still until they had caught up.
+// There is one exception. Each transaction advances the cluster's time by at least a microsecond, even if the median does not rise. More
+// than a million transactions a second, which a faulty member can produce, therefore push the cluster's time ahead of all clocks. The
+// clocks then jump to that time. If they did not, the cluster's time would stand still until they had caught up.
 //
 // # Concurrency
 //

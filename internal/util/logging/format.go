@@ -104,7 +104,7 @@ func (p paint) appendFields(dst []byte, before, between string, fields []zapcore
 	return dst
 }
 
-// valueText returns a field's value as text. A field that holds an object becomes one text.
+// valueText returns a field's value as text. An object with several fields is formatted as a Go map.
 func valueText(f zapcore.Field) string {
 	if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
 		return err.Error()

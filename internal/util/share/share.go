@@ -7,8 +7,8 @@ package share
 
 import "math/bits"
 
-// maxSlices limits the number of equal parts (slices) that a pool's reserve is divided into. With more, one slice would be too small to
-// help a second heavy user.
+// maxSlices limits the number of equal parts (slices) that a pool's reserve is divided into. With more, each would be too small to be of
+// use. leavesReserve explains how they are given out.
 const maxSlices = 17
 
 // Pool is the state of a pool, in any unit.
