@@ -72,7 +72,8 @@ func newSub() *cobra.Command {
 }
 
 func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []string) error {
-	link, err := link(cmd, &s.connection, s.QoS > 0 && s.connection.Several() && s.from == "")
+	s.connection.ResumeIfSeveral = s.QoS > 0 && s.from == ""
+	link, err := link(cmd, &s.connection, false)
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,8 @@ type Connection struct {
 	Quiet      bool
 	MustFinish bool // an interruption is an error, because scripts would read exit code 0 as success
 
+	ResumeIfSeveral bool // with several servers, the session outlives a lost connection
+
 	settings settings
 	login    login
 	servers  []string
@@ -104,16 +106,13 @@ func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 	if err != nil {
 		return client.Link{}, err
 	}
-	o, err := c.options(resume)
+	o, err := c.options(resume || c.ResumeIfSeveral && len(c.servers) > 1)
 	if err != nil {
 		return client.Link{}, err
 	}
 	c.reach = &servers{all: all, tell: tell, shown: map[string]time.Time{}}
 	return client.Link{Dial: c.reach.dial, Retry: c.reach.retry, Options: o}, nil
 }
-
-// Several reports whether there is more than one server.
-func (c *Connection) Several() bool { return len(c.servers) > 1 }
 
 // Fresh reports whether the client starts a new session instead of resuming one.
 func (c *Connection) Fresh() bool { return !c.settings.Keep }
