@@ -48,7 +48,7 @@ func newFound() *cobra.Command {
 		fmt.Fprintf(cmd.OutOrStdout(), "beginning without these members: %s\n", missing)
 		ctx, cancel := context.WithTimeout(cmd.Context(), node.timeout)
 		defer cancel()
-		if _, err := askReady(ctx, node.addr); err != nil {
+		if _, err := node.probe(ctx, "/readyz"); err != nil {
 			if _, others, waits := strings.Cut(err.Error(), recovery.AwaitsFound); waits {
 				fmt.Fprintln(cmd.ErrOrStderr(), "the cluster starts when you have run foxmq found on", others, "too")
 			}
