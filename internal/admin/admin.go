@@ -93,8 +93,8 @@ type Config struct {
 	KeepStream string                                  // the setting keep-stream, for /v1/stream
 	Dial       func(context.Context) (net.Conn, error) // connects as a trusted MQTT client, to publish and subscribe
 	Users      Users                                   // for /v1/users
-	May        May                                     // for /v1/may
-	Found      func() ([]int, error)                   // for POST /v1/found; safe for concurrent use
+	May        May                                     // for /v1/may, which says whether a client may publish or subscribe
+	Found      func() ([]int, error)                   // starts a new cluster without its missing members; safe for concurrent use
 	Backup     Backup                                  // for /v1/backup
 	Tracer     *trace.Tracer                           // for /v1/traces
 	Graph      *graph.Recorder                         // must be set if Tracer is

@@ -165,7 +165,8 @@ func (m *Publish) packet() (p mqtt.Publish, err error) {
 	return p, err
 }
 
-// isForPrograms reports whether the message would be published below $foxmq/. The broker allows that on the API's connection.
+// isForPrograms reports whether the message would be published below $foxmq/, which is reserved for programs that embed a node. The API
+// must refuse such a message itself, because the broker trusts the API's connection. $foxmq/first/TOPIC is open to all, and does not count.
 func (m *Publish) isForPrograms() bool {
 	name := m.Topic
 	if rest, delayed := strings.CutPrefix(name, topic.DelayPrefix); delayed {

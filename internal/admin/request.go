@@ -21,7 +21,7 @@ import (
 // maxBody limits a request body, in bytes, unless the struct tag of the field Body sets another limit.
 const maxBody = "16384"
 
-// A body of more than largeBody bytes is large. Only largeBodies such requests are served at a time; each has largeBodyTimeout to send it.
+// A body is large if its size is unknown or above largeBody bytes. At most largeBodies are read at a time, each within largeBodyTimeout.
 const (
 	largeBody        = 1 << 20
 	largeBodies      = 4

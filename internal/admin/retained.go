@@ -44,7 +44,8 @@ func (s *Server) readRetained(ctx context.Context, in *retainedRead) (inspect.Me
 	if in.Latest && s.cfg.Host != nil {
 		ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 		defer cancel()
-		if _, err := s.orderAtShares(ctx, &replica.Tick{}); err != nil { // the Tick follows every message that was acknowledged before
+		// A Tick is an empty command. Once this node has applied it, the node has also applied every message that was acknowledged before.
+		if _, err := s.orderAtShares(ctx, &replica.Tick{}); err != nil {
 			return inspect.Message{}, notOrdered(err)
 		}
 	}

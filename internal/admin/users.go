@@ -16,7 +16,7 @@ import (
 var (
 	ErrBadUser      = badRequest("refused")
 	ErrNoUser       = notFound("the cluster has no such user")
-	ErrUserConflict = conflict("refused") // the user exists, or the limit on users is reached
+	ErrUserConflict = conflict("refused") // the user exists, others are changing it, or the limit on users is reached
 )
 
 // Users manages the users of the whole cluster. Its methods must be safe for concurrent use.

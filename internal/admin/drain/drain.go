@@ -34,7 +34,8 @@ type Offloader struct {
 	fallback string    // the MQTT Server Reference for drained clients if no other node can take them
 }
 
-// Drain starts to send away rate clients a second once wait has passed. During a drain it changes the rate, and can shorten the wait.
+// Drain starts a drain: after the given wait, clients are sent away at the given rate per second. A call during a drain changes the rate,
+// and can shorten the wait.
 func (o *Offloader) Drain(rate int, wait time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -91,7 +91,7 @@ func (c *Cluster) Clients(ctx context.Context, q *ClientQuery) (List[Client], er
 	return c.clients.list(ctx, q)
 }
 
-// connectedClients returns the source of the clients that are connected to this node.
+// connectedClients returns the functions that list the clients connected to this node (see source in list.go).
 func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {
@@ -114,7 +114,8 @@ func (c *Cluster) connectedClients() source[ClientQuery, Client] {
 	}
 }
 
-// storedClients returns the source of the sessions in the replicated state, except those of clients connected to a node in answered.
+// storedClients returns the functions that list the sessions in the replicated state. They skip the clients that are connected to one of
+// the nodes in answered, since those nodes have listed their clients themselves.
 func (c *Cluster) storedClients(answered []int) source[ClientQuery, Client] {
 	return source[ClientQuery, Client]{
 		scan: func(m *replica.Machine, q *ClientQuery, goOn func() bool, found func(key)) {

@@ -176,9 +176,9 @@ func (c *Cluster) Topics(ctx context.Context, q *TopicQuery) (Scroll[Branch], er
 	return page, err
 }
 
-// branch returns the branch that contains the message first, and the topic at which the search continues. The branch is nil if it was
-// listed already, or has only an expired message. A topic and its subtopics need not be adjacent when sorted: "a b" is between "a" and
-// "a/b".
+// branch returns the Branch below q.Prefix that contains the given message, and the topic at which the search continues. The Branch is nil
+// if it has only an expired message, or was listed already. The search can reach a Branch twice, because a topic and its subtopics need
+// not be adjacent when sorted: "a b" is between "a" and "a/b".
 func (c *Cluster) branch(m *replica.Machine, q *TopicQuery, first *replica.Retained) (_ *Branch, next string) {
 	name, _, below := strings.Cut(first.Message.Topic[len(q.Prefix):], "/")
 	b := &Branch{Name: name, Topic: q.Prefix + name, Below: m.RetainedBelow(q.Prefix + name)}

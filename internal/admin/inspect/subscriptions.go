@@ -89,7 +89,7 @@ func (q *SubscriptionQuery) visit(client string, s replica.Subscription, goOn fu
 	return goOn()
 }
 
-// localSubscriptions returns the source of the subscriptions of sessions that are not replicated, which only this node has.
+// localSubscriptions returns the functions that list the subscriptions which are not replicated, and which only this node has.
 func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	self, b := c.cfg.Members.Self(), c.cfg.Broker
 	return source[SubscriptionQuery, Subscription]{
@@ -118,7 +118,7 @@ func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	}
 }
 
-// storedSubscriptions returns the source of the replicated subscriptions: those of persistent sessions, and shared ones.
+// storedSubscriptions returns the functions that list the replicated subscriptions: those of persistent sessions, and shared ones.
 func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscription] {
 	return source[SubscriptionQuery, Subscription]{
 		scan: func(m *replica.Machine, q *SubscriptionQuery, goOn func() bool, found func(key)) {

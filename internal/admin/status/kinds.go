@@ -103,7 +103,7 @@ func (l *check) report(holds bool, subject, format string, args ...any) {
 	}
 }
 
-// growth returns a counter's increase within recentWindow. The name distinguishes the counters of one kind.
+// growth returns a counter's increase within recentWindow, or its whole value if l.past is nil. The name tells a kind's counters apart.
 func (l *check) growth(name string, value uint64) uint64 {
 	if l.past == nil {
 		return value

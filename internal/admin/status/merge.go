@@ -15,8 +15,8 @@ import (
 var maxProblems = 2 * len(kinds) * (maxSubjects + 1)
 
 // Merge returns the problems of several nodes, the most severe first. A problem of the whole cluster appears once, with the text of the
-// first node that reports it. The other nodes may be faulty, so their reports only add them to its list of nodes, and may raise its count
-// of lost messages. Nodes of earlier releases report no problems, so Merge derives their problems from the rest of their status.
+// first node that reports it. Other nodes may be faulty, so a further report only adds its node to Problem.Nodes, and may raise
+// Problem.Lost. Nodes of earlier releases report no problems, so Merge derives their problems from the rest of their status.
 func Merge(nodes []*Status) []inspect.Problem {
 	type identity struct {
 		key

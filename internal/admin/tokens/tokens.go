@@ -25,7 +25,7 @@ type Role string
 // The roles.
 const (
 	Administrator Role = "administrator" // everything
-	Viewer        Role = "viewer"        // read everything except payloads
+	Viewer        Role = "viewer"        // read everything except payloads, backups and the bridges' configuration
 	Publisher     Role = "publisher"     // publish, and nothing else
 )
 

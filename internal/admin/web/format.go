@@ -40,7 +40,7 @@ func plural(number any, noun string) string {
 	return count(number) + " " + noun
 }
 
-// scaled formats a number with three significant digits, in the smallest unit in which it is below 1000. Each unit is step times the last.
+// scaled formats f with three significant digits, in the smallest unit in which it is below 1000. Adjacent units differ by the factor step.
 func scaled(f, step float64, units ...string) string {
 	for math.Abs(f) >= 999.5 && len(units) > 1 {
 		f, units = f/step, units[1:]

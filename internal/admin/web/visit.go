@@ -87,7 +87,7 @@ func (v *visit) parameters(names ...string) (pairs []any) {
 }
 
 func (v *visit) pageNumber() int {
-	n, _ := strconv.ParseUint(v.Query.Get("page"), 10, 20) // an error gives 0 or the maximum, and both are valid pages
+	n, _ := strconv.ParseUint(v.Query.Get("page"), 10, 20) // an error gives the maximum, or 0, which becomes page 1
 	return max(int(n), 1)
 }
 
