@@ -69,8 +69,8 @@ type Question struct {
 	Empty    bool // the message has no payload
 	Program  bool // the client belongs to a program that embeds the node
 	NewQueue bool // the queue does not exist, so that the subscription would create it
-	// Plain means that $to/, $queue/ and $SYS/receipts/ have no special meaning. It is set for $to/ and $queue/ below machine level 6, and
-	// for $SYS/receipts/ in a SUBSCRIBE with several filters.
+	// Plain means that $to/, $queue/ and $SYS/receipts/ have no special meaning. For example, it is set for $to/ and $queue/ below machine
+	// level 6, and for $SYS/receipts/ in a SUBSCRIBE with several filters.
 	Plain bool
 }
 
@@ -154,7 +154,7 @@ func (q *Question) decidePublish(r Rights) Verdict {
 	return Verdict{May: r.MayPublish(q.User, q.Client, q.Topic, q.QoS, q.Retain)}
 }
 
-// decideFirst answers for $foxmq/first/TOPIC, which retains a message on TOPIC under a condition.
+// decideFirst answers for $foxmq/first/TOPIC, which retains a message on TOPIC only if nothing is retained there yet.
 func (q *Question) decideFirst(r Rights) Verdict {
 	name := strings.TrimPrefix(q.Topic, topic.FirstPrefix)
 	switch {

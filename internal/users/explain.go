@@ -36,7 +36,7 @@ func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, wh
 	return v.May, why
 }
 
-// tracer wraps Rules, and remembers which checks decided the last call.
+// tracer wraps Rules, and remembers which rules decided the last call. A check is a rule for one action (see rules.go).
 type tracer struct {
 	*Rules
 	allowed, denied *check

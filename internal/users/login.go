@@ -70,7 +70,7 @@ func (l *Login) Leave() {
 	}
 }
 
-// decoy returns another user's slow hash, always the same for a name. Checking against it takes as long as a real check, so timing does not
+// decoy returns another user's slow hash, chosen by the given name. Checking against it takes as long as a real check, so timing does not
 // reveal which users exist. It returns nil if there is no slow hash, since all answers are quick then.
 func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
 	n := maphash.String(l.seed, user)

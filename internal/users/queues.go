@@ -8,6 +8,7 @@ import (
 
 // A rule names a queue if its filter is $queue/NAME, $queue/NAME/PART or $queue/#. NAME may be +. PART limits the rule to queues whose own
 // filter it matches. Without PART, or with #, the rule applies whatever the queue's filter is.
+// A check is a rule for one action, here for subscribing (see rules.go).
 
 // MayJoin reports whether the client may join a queue with this filter, and whether it may also create it.
 func (r *Rules) MayJoin(user, client, queue, filter string, qos byte) (join, create bool) {

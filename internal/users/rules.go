@@ -41,7 +41,7 @@ type Rules struct {
 	publish, subscribe []check
 	otherwise          check    // the default, which decides if no rule matches
 	oddFilters         []string // filters that seem to have unknown placeholders, as they were written
-	unconfigured       bool     // there are no permissions at all, so the default also allows guarded topics
+	unconfigured       bool     // there are no permissions at all, so the default also allows claims and presence
 }
 
 // check is a Rule reduced to one action, either publishing or subscribing.
@@ -228,8 +228,8 @@ func SuperuserRules() []Rule {
 	}
 }
 
-// guardOf returns the prefix with which a rule must begin to allow a subscription, or "" if any rule may. Claims and presence are guarded,
-// so that a right to watch $foxmq/# is not a right to seize a name or to list all clients.
+// guardOf returns the prefix with which a rule must begin to allow a subscription, or "" if any rule may. This prefix is called the guard.
+// Claims and presence have one, so that the right to subscribe to $foxmq/# does not let a client hold a claim or list all clients.
 func guardOf(filter string) string {
 	switch {
 	case strings.HasPrefix(filter, topic.ClaimPrefix):
@@ -240,13 +240,13 @@ func guardOf(filter string) string {
 	return ""
 }
 
-// passes reports whether the check counts for topics with the guard. A denial always does.
+// passes reports whether the check can apply to a topic with this guard (see guardOf): if it denies, or its filter begins with the guard.
 func (c *check) passes(guard string) bool { return !c.allow || strings.HasPrefix(c.filter, guard) }
 
 // unnamed denies a guarded topic that no rule names.
 var unnamed check
 
-// fallback returns the check that decides about a subscription with the guard if no rule does.
+// fallback returns the check that decides if no rule matches a subscription. The argument is the result of guardOf for that subscription.
 func (r *Rules) fallback(guard string) *check {
 	if guard != "" && !r.unconfigured {
 		return &unnamed

@@ -59,7 +59,7 @@ func (p *permissions) shadowed() (lines []int) {
 	return lines
 }
 
-// unknownUsers returns the users with permissions but without an account, sorted.
+// unknownUsers returns the users who have permissions but are not in users.toml, sorted.
 func (p *permissions) unknownUsers(a *accounts) (unknown []string) {
 	for _, user := range slices.Sorted(maps.Keys(p.users)) {
 		if user != Everyone && user != "" && a.hashes[user] == nil {

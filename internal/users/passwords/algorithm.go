@@ -44,7 +44,7 @@ func (a Algorithm) parts() (kind, digest string) {
 }
 
 // Hash returns the hash with the given digest, in hex or base64, and the given salt, which may be empty. Errors contain neither value. If
-// the digest names its own algorithm (see Parse), that algorithm is used instead of a, since a table may mix several kinds.
+// the digest names its own algorithm (see Parse), that algorithm overrides the receiver, since a table may mix several kinds.
 func (a Algorithm) Hash(digest, salt string) (*Hash, error) {
 	if err := a.Check(); err != nil {
 		return nil, err

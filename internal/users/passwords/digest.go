@@ -29,7 +29,7 @@ var digests = map[string]struct {
 	"sha512": {sha512.New, sha512.Size, ""},
 }
 
-// newDigest returns a Hash whose key is the digest of before, the password and behind, concatenated. Before and behind are salts.
+// newDigest returns a Hash that matches a password if the digest of before+password+behind equals key. Before and behind are salts.
 func newDigest(text, digest string, before, behind, key []byte) *Hash {
 	d := digests[digest]
 	h := derived(text, key, func(password []byte) []byte {
@@ -45,7 +45,7 @@ func newDigest(text, digest string, before, behind, key []byte) *Hash {
 	return h
 }
 
-// newHMAC returns a Hash whose key is the password's HMAC. It counts as unsalted: with the secret, guessing is as fast as without a salt.
+// newHMAC returns a Hash that matches a password whose HMAC equals key. It counts as unsalted, since all users have the same secret.
 func newHMAC(text, digest string, secret, key []byte) *Hash {
 	h := derived(text, key, func(password []byte) []byte {
 		sum := hmac.New(digests[digest].new, secret)

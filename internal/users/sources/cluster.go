@@ -9,7 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/replicated"
 )
 
-// ofCluster is the value of the setting type for the source that consists of the cluster's own users.
+// ofCluster is the value of the setting `type` for the source that consists of the cluster's own users.
 const ofCluster = "cluster"
 
 // clusterTable has the settings of the source of type cluster. It has no cache, since a change of a user must take effect at once.

@@ -23,7 +23,7 @@ import (
 type httpTable struct {
 	Common
 	Remote
-	Method        string              `toml:"method"`  // sent as a JSON object or a form; with "get", as the query
+	Method        string              `toml:"method"`  // "post" (the default) or "get"
 	Body          map[string]template `toml:"body"`    // a JSON object or a form, or the query of "get"
 	Headers       map[string]string   `toml:"headers"` // sent unchanged, without placeholders
 	SecretHeaders map[string]Secret   `toml:"secret-headers"`

@@ -33,7 +33,7 @@ type jwtTable struct {
 	Claims          map[string]any `toml:"claims"`     // the required values of claims
 }
 
-// jwtSource admits clients whose password is a signed JSON Web Token [RFC 7519].
+// jwtSource admits clients whose password is a signed JSON Web Token [RFC 7519]. In this file, a claim is a field of such a token.
 type jwtSource struct {
 	keys         keyring
 	parser       *jwt.Parser

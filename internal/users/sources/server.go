@@ -63,7 +63,8 @@ func (t *table) endpoint(s *Server, port string) (e endpoint, err error) {
 // encryption returns the TLS settings of a client that trusts the CAs in caFile, or the system's CAs if caFile is "".
 func (t *table) encryption(caFile string) (*tls.Config, error) {
 	if caFile != "" {
-		pem, _ := files.ReadPEM(caFile) // only for t.origin; read first, so that a change in between causes a reload; errors are reported below
+		// A reload compares t.origin to notice a changed file. This read comes first, so that a change between the two reads is noticed.
+		pem, _ := files.ReadPEM(caFile) // ReadAuthorities reports any error
 		t.origin.Write(pem)
 	}
 	authorities, err := tlsutil.ReadAuthorities(caFile)

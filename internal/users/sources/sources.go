@@ -140,7 +140,7 @@ func (s *Sources) Authenticate(ctx context.Context, l *Login, local func(user st
 			continue
 		}
 		among := len(list) - i
-		if m.kind == ofCluster { // give it all the time: it is slow only for its own users, and then no later source is asked
+		if m.kind == ofCluster { // it may use all the time left: it is slow only for its own users, and no later source is asked for those
 			among = 1
 		}
 		limited, cancel := shareDeadline(ctx, among)

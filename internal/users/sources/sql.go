@@ -19,7 +19,7 @@ type sqlTable struct {
 	Database      string        `toml:"database"`
 	Preset        string        `toml:"preset"`       // the broker whose schema the database uses: emqx or comqtt
 	UserQuery     string        `toml:"user-query"`   // overrides the preset's query for a user
-	RightsQuery   string        `toml:"rights-query"` // overrides the preset's query for rights; with neither, the setting default applies
+	RightsQuery   string        `toml:"rights-query"` // overrides the preset's query for rights; with no query, Common.Default decides
 	HashAlgorithm HashAlgorithm `toml:"password-hash-algorithm"`
 }
 

@@ -38,7 +38,7 @@ const remoteCache = 5 * time.Minute
 // kind says how to open the sources of one type.
 type kind struct {
 	open  func(t *table) (Source, error) // reports mistakes with table.fail
-	cache time.Duration                  // the default cache time; 0 for a source on this machine, which always answers
+	cache time.Duration                  // the default cache time; 0 for a source that does not ask a server at each login
 }
 
 // Common has the settings that all types of sources have. Their tables embed it.
