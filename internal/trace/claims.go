@@ -13,7 +13,8 @@ const (
 	claimWithin = time.Second // so that a hanging node cannot delay later claims until their timelines have expired
 )
 
-// claim asks another node to add its timelines (recorded steps) of some messages to a trace. It is sent by the node that selected them.
+// claim asks another node to add its timelines (recorded steps) of some messages to a trace. The node that selected them sends it.
+// It has nothing to do with the claims that MQTT clients hold on names.
 type claim struct {
 	Name string `json:"name"`
 	Keys []key  `json:"keys"`

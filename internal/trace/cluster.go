@@ -38,9 +38,9 @@ type Tracer struct {
 	read  *rpc.Question[string, *report]
 	claim *rpc.Question[claim, struct{}]
 
-	active     atomic.Pointer[[]*recording] // recordings that are running, or stopped less than linger ago; nil if none
+	active     atomic.Pointer[[]*recording] // recordings that run, or stopped in the last few seconds (linger); nil if none
 	recentFull atomic.Bool                  // the map recent has maxRecent entries
-	claimed    atomic.Uint64                // the highest stream index in any peer's claim; this node may not have applied it yet
+	claimed    atomic.Uint64                // the highest stream index that a peer has asked to add to a trace; may be unapplied
 	serial     atomic.Uint32                // serial number of the last message that has no position in the stream
 
 	mu         sync.Mutex

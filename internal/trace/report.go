@@ -94,8 +94,8 @@ func (t *Tracer) marksOf(v *graph.Vertex, index uint64) []mark {
 	return slices.DeleteFunc([]mark{seen, sent, decided, applied}, func(m mark) bool { return m.at.IsZero() })
 }
 
-// steps sorts marks by time and computes how long each step took. Each delivery, and the acknowledgement to the publisher, is
-// a separate branch: its steps do not count as predecessors of other steps.
+// steps sorts the recorded steps (marks) by time, and computes how long each took since its predecessor. A step of the delivery to one
+// receiver is a predecessor only within that delivery. The acknowledgement to the publisher is never a predecessor.
 func steps(marks []mark, now time.Time) []Step {
 	slices.SortStableFunc(marks, func(a, b mark) int { return cmp.Or(a.at.Compare(b.at), a.kind.rank()-b.kind.rank()) })
 	list, last := make([]Step, len(marks)), map[*Delivery]time.Time{}

@@ -21,7 +21,7 @@ type Client struct {
 type Publication struct {
 	Message  *replica.Message
 	From     Client
-	Index    uint64    // position in the ordered stream; 0 if it has none
+	Index    uint64    // the stream index of its transaction; 0 if it has none
 	Part     int       // how many messages the same transaction has published before this one; several wills, for example
 	Timeline *Timeline // nil while the message's steps are not recorded
 }
@@ -36,8 +36,8 @@ func (k key) compare(other key) int {
 	return cmp.Or(cmp.Compare(k.Index, other.Index), cmp.Compare(k.Tag, other.Tag))
 }
 
-// key returns the message's key. It includes a hash of the topic, because Part is not known when a stored message is delivered
-// later.
+// key returns the message's key. Part alone cannot tell the messages of one index apart, because it is not known when a stored message is
+// delivered later. So the key also includes a hash of the topic.
 func (p *Publication) key() key {
 	return key{p.Index, crc32.ChecksumIEEE([]byte(p.Message.Topic)) + uint32(p.Part)}
 }
@@ -138,7 +138,7 @@ func (t *Tracer) attachTimeline(p *Publication) {
 		w.key = p.key()
 		t.remember(w)
 		for _, r := range t.recordings {
-			if r.ordered[w.key] != nil { // another node's claim has already added the message to this trace
+			if r.ordered[w.key] != nil { // the message is in this trace already, at the request of another node
 				r.ordered[w.key] = w
 			} else if r.unordered[waiting] != nil && !r.keep(w) && len(r.ordered) < r.MaxMessages {
 				r.add(w) // the trace was stopped while the message waited to be ordered

@@ -15,7 +15,7 @@ import (
 const (
 	keptEvents   = 8192 // enough for a few seconds of a busy cluster
 	keptMessages = 3    // messages kept per event
-	keptAround   = 24   // Sighting values kept per decided round
+	keptAround   = 24   // how many recent events' send or arrival times are kept with a decided round, to compare clocks
 )
 
 // Recorder keeps the latest events, without their payloads, while recording is on (see Watch).
@@ -41,7 +41,7 @@ type recording struct {
 	arrived  map[event.ID]*Vertex // events seen since the last Record; not all of them will be inserted
 	byID     map[event.ID]*Vertex // the vertices in inserted, by event ID
 	inserted container.FIFO[*Vertex]
-	applied  container.FIFO[*Vertex] // applied vertices with transactions, by stream position
+	applied  container.FIFO[*Vertex] // applied vertices with transactions, by stream index
 	open     []*Vertex               // vertices whose rounds may still change
 }
 
@@ -186,7 +186,7 @@ func (r *Recorder) inheritRound(v *Vertex) {
 	}
 }
 
-// Applying records that an event's transactions are applied next, starting at the given stream position.
+// Applying records that an event's transactions are applied next, starting at the given stream index.
 func (r *Recorder) Applying(e *event.Event, index uint64) {
 	if e.Transactions() == 0 {
 		return
