@@ -43,8 +43,8 @@ const SourcesKey = "source"
 // Off is stored in place of the number, size or time 0 in a field whose default is not 0, because a zero field selects the default.
 const Off = -1
 
-// Bind fills the struct that into points to with the settings' defaults. It adds a flag for each named setting, or for all settings if no
-// names are given.
+// Bind sets all settings of a struct to their defaults; the argument into is a pointer to that struct. Bind adds a flag for each named
+// setting, or for all settings if no names are given.
 func Bind(flags *pflag.FlagSet, into any, names ...string) {
 	flags.SortFlags = false
 	for _, f := range fields(into) {

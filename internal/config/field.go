@@ -93,7 +93,7 @@ func (f *field) Type() string {
 	return "text"
 }
 
-// hasOff reports whether the field is a number with a default other than 0. Since 0 selects the default, a typed 0 is stored as Off.
+// hasOff reports whether the field is a number whose default is not 0. A zero field selects the default, so a user's 0 is stored as Off.
 func (f *field) hasOff() bool {
 	def := f.tag.Get("default")
 	return f.value.CanInt() && def != "" && def != "0"
