@@ -51,7 +51,7 @@ func TestAgreementCommands(t *testing.T) {
 	expect(exitFailed, "needs a message", "pub", "b", "-n", "--first")
 	expect(exitFailed, "MQTT 5", "pub", "a", "four", "--first", "-V", "311")
 	expect(exitUsage, "--once is empty", "pub", "a", "four", "--once", "")
-	expect(exitUsage, "all would win", "pub", "c", "four", "--first", "--delay", "1s")
+	expect(exitUsage, "every publisher would win", "pub", "c", "four", "--first", "--delay", "1s")
 	expect(exitUsage, "--at", "pub", "a", "four", "--at", "noon")
 	expect(exitOK, "", "pub", "b", "never", "--at", time.Now().Add(time.Hour).Format(time.RFC3339), "--timer", "t", "-i", "same")
 	expect(exitOK, "", "pub", "b", "--cancel", "t", "-i", "same")

@@ -140,7 +140,7 @@ func (p *publication) send(
 			return err
 		}
 		if packet.Payload = message; len(message) == 0 && p.First {
-			return errors.New("--first needs a message: an empty one is not retained, so all would win")
+			return errors.New("--first needs a message: an empty one is not retained, so every publisher would win")
 		}
 		s, err := to.Send(ctx, packet)
 		if err != nil {

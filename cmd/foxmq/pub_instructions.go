@@ -37,7 +37,7 @@ func (p *publication) instruct(flags *pflag.FlagSet) error {
 	case p.Lines && in.Once != "":
 		return errors.New("--once names one message, so with --stdin-line all lines but the first would be dropped")
 	case p.First && (in.Delay != "" || !in.At.IsZero() || in.Cancel != ""):
-		return errors.New("--first cannot be used with a timer: nothing is retained until that fires, so all would win")
+		return errors.New("--first cannot be used with a timer: nothing is retained until that fires, so every publisher would win")
 	case p.First:
 		in.If, p.Retain = append(in.If, "absent"), true
 	}

@@ -30,10 +30,10 @@ type instructed struct {
 // These errors say why instructions are refused.
 var (
 	errFirstTopic = errors.New("want $foxmq/first/TOPIC, where TOPIC does not begin with $")
-	errFirstEmpty = errors.New("$foxmq/first/ needs a payload: an empty message is not retained, so all would win")
+	errFirstEmpty = errors.New("$foxmq/first/ needs a payload: an empty message is not retained, so every publisher would win")
 	errCondition  = errors.New("want absent [TOPIC], VERSION [TOPIC], mine [TOPIC] or claim TOKEN NAME")
 	errConditions = fmt.Errorf("a message may have at most %d conditions", replica.MaxConditions)
-	errNotStored  = errors.New("a condition without a topic needs a message that is retained, or all would win")
+	errNotStored  = errors.New("a condition must name a topic if the message has no RETAIN flag or is sent to $to/")
 	errOnce       = fmt.Errorf("%s: want one ID of 1 to %d bytes", replica.OnceProperty, replica.MaxOnce)
 	errWill       = fmt.Errorf("a will cannot have %s or %s", replica.OnceProperty, replica.ReplyProperty)
 )
@@ -42,7 +42,7 @@ var (
 // are none. With an error it still returns what is needed to answer the client.
 func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 	in := &instructed{Instructions: replica.Instructions{Quiet: c.version != mqtt.V5}}
-	var found string // the name of any instruction that was found, for the error below level.Shares
+	var found string // an instruction that was found; the error names it if the machine level is too low for instructions
 	var err error
 	sent := m.Topic
 	if topic.IsForm(m.Topic) {
@@ -215,7 +215,7 @@ func (in *instructed) instructions() *replica.Instructions {
 	return &in.Instructions
 }
 
-// readInstructions takes the instructions out of a PUBLISH. If there are any, they travel with the token from now on.
+// readInstructions takes the instructions out of a PUBLISH. It stores them in token, the handle that comes back with the publish's result.
 func (u *publisher) readInstructions(p *mqtt.Publish, token *replica.Token) error {
 	if c := u.client; c.program != nil && topic.IsForm(p.Topic) && p.Retain && len(p.Payload) == 0 && c.stillRetained(p.Topic) {
 		return nil

@@ -24,7 +24,7 @@ var (
 	errTimerName    = fmt.Errorf("want one foxmq-timer or one foxmq-cancel, with a name of 1 to %d bytes", replica.MaxTimerName)
 	errNoDelay      = errors.New("foxmq-timer needs foxmq-delay, foxmq-at or $foxmq/delay/")
 	errCancelDelay  = errors.New("foxmq-cancel cannot have a delay; foxmq-timer replaces a timer")
-	errFirstDelayed = errors.New("$foxmq/first/ cannot set or cancel a timer: nothing is retained at once, so all would win")
+	errFirstDelayed = errors.New("$foxmq/first/ cannot set or cancel a timer: nothing is retained at once, so every publisher would win")
 	errWillAt       = errors.New("a will cannot have foxmq-at; use foxmq-delay")
 )
 

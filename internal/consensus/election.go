@@ -191,7 +191,8 @@ func (e *Engine) coin(v *vertex) bool {
 }
 
 // findElectors fills scratch.voters with the electors, whose votes the voter counts. They are the witnesses of the previous round that the
-// voter's firstWitness strongly sees: the event, the voter itself or an ancestor, that reached the voter's round before its parents did.
+// voter's firstWitness strongly sees. An event is its own firstWitness if its round is higher than those of all its parents. Otherwise it
+// has the firstWitness of its first parent in the same round.
 // With forks the voter itself may strongly see other witnesses; if it counted those, two voters could decide one candidate differently.
 func (e *Engine) findElectors(h handle) {
 	opener := e.vertices[h].firstWitness

@@ -54,7 +54,7 @@ type Answer struct {
 	// cancelled the timer. Repeated: the first message with the same ID. Unmet: the retained message that the failed condition found; they
 	// are zero if it found none.
 	Position
-	Time   int64 // on the clock of Result.Time
+	Time   int64 // like Result.Time: consensus time minus the cluster's long pauses
 	Failed int   // if the outcome is Unmet, the index in Instructions.If of the first condition that does not hold
 }
 
