@@ -22,7 +22,7 @@ func newBridgeRefused() *cobra.Command {
 			return err
 		}
 		if fmt.Fprintf(cmd.OutOrStdout(), "sent again: %d\n", done.Sent); done.Kept > 0 {
-			return fmt.Errorf("still set aside: %d, such as %s", done.Kept, done.Reason)
+			return fmt.Errorf("still set aside: %d; first failure: %s", done.Kept, done.Reason)
 		}
 		return nil
 	})

@@ -167,7 +167,7 @@ func (a admins) present(ctx context.Context) (*presentList, error) {
 		}
 		switch l := identity.ListOf(book); {
 		case p != nil && (p.Founding != answer.Founding || l.Number == p.Number && !slices.EqualFunc(l.Members, p.Members, sameMember)):
-			return nil, hint.With(fmt.Errorf("%s and %s name different members", p.known[0].addr, a[i].addr), "name members of one cluster")
+			return nil, hint.With(fmt.Errorf("%s and %s report different members", p.known[0].addr, a[i].addr), "give --admin only members of one cluster")
 		case p == nil || l.Number > p.Number:
 			p = &presentList{*answer, l, founding, admins{a[i]}, failures}
 		case l.Number == p.Number:

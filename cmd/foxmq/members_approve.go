@@ -140,7 +140,7 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	})
 	switch {
 	case err != nil:
-		return cmp.Or(refused, hint.With(err, "the approval is given; foxmq members on a member that stays shows the result"))
+		return cmp.Or(refused, hint.With(err, "the approval was given; to see the result, run foxmq members on a member of the new list"))
 	case seen.List.ID == next.ID():
 		fmt.Fprintf(out, "list %d is in force\n", next.Number)
 		return nil
@@ -150,7 +150,7 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 	writeChanges(out, &seen.List)
 	p, open := seen.List.Proposal(next.ID())
 	if open && !p.Decided && len(p.Approved) < len(seen.Members) {
-		fmt.Fprintf(out, "a further member approves by: foxmq members approve %s --admin ADDR\n", path)
+		fmt.Fprintf(out, "to add another member's approval, run: foxmq members approve %s --admin ADDR\n", path)
 	}
 	switch {
 	case c.wait > 0 && open:

@@ -63,7 +63,7 @@ func (f *file) later() (*Later, error) {
 }
 
 func (l *Later) text() string {
-	text := fmt.Sprintf("# Addresses may be edited. Members change by foxmq members, and the nodes then rewrite this file.\n\n"+
+	text := fmt.Sprintf("# Addresses may be edited. To change members, run 'foxmq members'; the nodes then rewrite this file.\n\n"+
 		"[cluster]\nlist = %d\nfounding-book = %q\n", l.List, base64.StdEncoding.EncodeToString(l.Founding.Encode()))
 	if l.Proposed {
 		text += "proposed = true\n"

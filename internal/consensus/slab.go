@@ -6,11 +6,12 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// handle is the index of a vertex. Handle 0 means none; its vertex has round −∞, sees nothing and is never modified.
+// handle is the index of a vertex. Handle 0 means none: its vertex sees nothing, is never modified, and has round −∞, the round of events
+// that take no part in elections.
 type handle int32
 
-// vertex is an event that still affects consensus, with the results computed from the judges of the latest decided round. Further results
-// are in its rows in the slab. docs/internals/consensus.md defines the terms in sections Rounds and Seeing.
+// vertex is an event that still affects consensus, with values such as its round, which are computed again after each decided round. Further
+// values are in its rows in the slab. docs/internals/consensus.md defines the terms in sections Rounds and Seeing.
 type vertex struct {
 	event   *event.Event
 	creator int
@@ -29,7 +30,7 @@ type vertex struct {
 	ordered bool
 	gone    bool  // about to be released
 	voter   int32 // index among the voters of the current election
-	inRound int32 // generation among the events that are being ordered, else 0
+	inRound int32 // while a decided round orders the event: 1 + the highest inRound of its parents; 0 at other times
 	depth   int32 // generation counting all linked ancestors; only for the test mutation RetainedGeneration
 }
 

@@ -115,8 +115,8 @@ func (w *World) shuffle(l *nodeRecord) {
 	}
 }
 
-// shuffler returns a graph's events in a random order in which a driver might insert them: after their parents, unless those are claimed to
-// be ancient, and not before the engine has reached their event.Event.BirthRound.
+// shuffler returns a graph's events in a random order in which a driver might insert them. An event waits until the engine has reached its
+// birth round, and for its parents, except those that are ancient by the birth round that the event gives for them.
 type shuffler struct {
 	engine  *consensus.Engine
 	rng     *rand.Rand
@@ -222,7 +222,7 @@ func (c *checker) startShadow(h *host) {
 	cfg := consensus.Config{Members: c.w.sc.Members, Mutation: c.w.sc.Mutation}
 	engine, err := consensus.Restore(cfg, h.driver.Engine().Snapshot())
 	if err != nil {
-		c.fail(RestoredAlike, "from a snapshot of node %d: %v", h.index, err)
+		c.fail(RestoredAlike, "cannot restore an engine from the snapshot of node %d: %v", h.index, err)
 		return
 	}
 	c.shadow = shadow{h, h.life, engine, shadowRounds}

@@ -25,7 +25,7 @@ const (
 )
 
 // A waiting login is refused without a password check if maxFailuresWhileWaiting logins from its address have failed meanwhile. An address
-// whose answers are not delayed yet may fill the whole queue, and must not get that many guesses.
+// whose answers are not delayed yet could otherwise queue maxQueued logins, and have all those password guesses checked.
 const maxFailuresWhileWaiting = 1024
 
 // Limits for all addresses together: how many addresses with failed logins are remembered, and how many answers are delayed at a time.

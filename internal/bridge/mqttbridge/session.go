@@ -26,7 +26,8 @@ const (
 // CONNACK only says that a session exists, not that it has the subscriptions which the settings ask for.
 type session struct {
 	Filters []connector.From `json:"filters,omitempty"` // the subscriptions that the broker has granted
-	// Unsure says that a CONNECT was sent but its result not stored. If the broker had lost the session, that CONNECT made an empty one.
+	// Unsure means that Filters may be wrong: a CONNECT was sent and its result not stored. If the remote broker had lost the session, that
+	// CONNECT made an empty one, so the next CONNACK reports a session although the subscriptions are gone.
 	Unsure bool `json:"unsure,omitempty"`
 	// Replaying has the filters whose retained messages may not all have arrived.
 	Replaying []connector.From `json:"replaying,omitempty"`

@@ -58,7 +58,8 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 	return outcomes, c.sendEach(ctx, records, outcomes, c.settings.maxRequests())
 }
 
-// sendEach posts one record per request. Records with the same key go one after the other, and up to atATime keys run concurrently.
+// sendEach posts one record per request. Records with the same ordering key (Record.Key) go one after the other. Up to atATime requests,
+// each for a different key, run concurrently.
 func (c *conn) sendEach(ctx context.Context, records []connector.Record, outcomes []error, atATime int) error {
 	began := time.Now()
 	requests, failed := errgroup.WithContext(ctx) // requests use ctx, so one failure does not cancel those in flight

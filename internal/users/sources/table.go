@@ -61,7 +61,7 @@ func (t *Time) UnmarshalText(text []byte) error {
 	return err
 }
 
-// The defaults and bounds of Common. A longer timeout would exceed the time that the broker allows for a login.
+// The defaults and bounds of Common. Timeouts are short, because all sources share one deadline for a login (--connect-timeout).
 const (
 	defaultTimeout  = 3 * time.Second
 	minTimeout      = 100 * time.Millisecond
