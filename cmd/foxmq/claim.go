@@ -22,8 +22,8 @@ The command finds the name in FOXMQ_CLAIM_NAME and the token in FOXMQ_CLAIM_TOKE
 and foxmq exits with the command's code. The command cannot read from a terminal.
 
 If the claim is lost, the command and the processes that it has started get SIGTERM, and after half the keep alive SIGKILL. The exit
-code is then 6. They have ended before the next holder begins, unless a proxy or the network has closed the connection. If foxmq is
-interrupted, it stops the command in the same way.
+code is then 6. If the connection has gone silent, the cluster waits until these processes have ended. If it was closed, for example by
+a proxy, the next holder may begin while they still run. If foxmq is interrupted, it stops the command in the same way.
 
     foxmq claim leader -- ./coordinate.sh
     foxmq claim backup -W 10s -- restic backup /srv`

@@ -21,7 +21,8 @@ import (
 // maxBody limits a request body, in bytes, unless the struct tag of the field Body sets another limit.
 const maxBody = "16384"
 
-// A body is large if its size is unknown or above largeBody bytes. At most largeBodies are read at a time, each within largeBodyTimeout.
+// A body is large if its size is unknown or above largeBody bytes. At most largeBodies such requests are served at a time, and each body
+// must arrive within largeBodyTimeout.
 const (
 	largeBody        = 1 << 20
 	largeBodies      = 4

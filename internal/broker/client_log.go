@@ -32,7 +32,7 @@ func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	if admitted {
 		user = c.user
 	}
-	// A name that came with a password or a certificate is not a secret. Otherwise it may be the client's only credential.
+	// A name that has logged in with a long password or a certificate is not a secret. Otherwise it may be the client's only credential.
 	proven := admitted && !h.nameIsToken && (certified || len(p.Password) >= logging.ShortestSecret)
 	rate := func(name string) secrecy {
 		has := func(secret string, least int) bool { return len(secret) >= least && strings.Contains(name, secret) }

@@ -50,7 +50,7 @@ type routes struct {
 	name          replica.Conn            // the connection's name in the state machine; zero until the CONNECT is applied
 	subscriptions map[string]subscription // by filter
 	reading       replica.Reading         // local subscriptions that still read the history; not yet in the map above
-	snapshots     int32                   // unfinished snapshots (subscribe_snapshot.go); while above 0, no message may be dropped
+	snapshots     int32                   // chunks of snapshots (subscribe_snapshot.go) without a marker yet; meanwhile nothing may be dropped
 	readsHistory  bool                    // a historyReader is running
 	woken         bool                    // the client is in dispatcher.woken
 	hit           hit

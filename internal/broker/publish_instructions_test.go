@@ -125,7 +125,7 @@ func TestInstructionsThatDoNotParseAreRefused(t *testing.T) {
 		p.store("$foxmq/first/k", "", 1)
 		p.store("$to/p", "v", 1, "if=absent")
 		p.send(&mqtt.Publish{Topic: "k", QoS: 2, PacketID: 1, Forward: saying("if=absent")})
-		p.getsUntimed("PUBACK #1 83 $foxmq/first/ needs a payload…", "PUBACK #1 83 a condition without…", "PUBREC #1 83 a condition without…")
+		p.getsUntimed("PUBACK #1 83 $foxmq/first/ needs a payload…", "PUBACK #1 83 a condition must name a topic…", "PUBREC #1 83 a condition must name a topic…")
 		p.store("k", "v", 0, "if=nonsense")
 		p.getsUntimed(`DISCONNECT 83 foxmq-if "nonsense": want absent…`, "closed")
 		if n := k.stream.count(); n != 3 {
@@ -347,7 +347,7 @@ func TestHooksSeeTheTopicsOfConditions(t *testing.T) {
 			{"$foxmq/first/k", "once=a", "PUBACK #1 foxmq-index=3"},
 			{"other", "if=3 k", "PUBACK #1 foxmq-index=4"},
 			{"other", "if=absent secret", "PUBACK #1 87…"},
-			{"$foxmq/first/fleeting", "once=b", "PUBACK #1 83 a condition without…"},
+			{"$foxmq/first/fleeting", "once=b", "PUBACK #1 83 a condition must name a topic…"},
 		} {
 			p.store(step[0], "v", 1, step[1])
 			p.getsUntimed(step[2])

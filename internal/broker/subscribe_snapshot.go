@@ -125,7 +125,7 @@ func (o *orderedChunk) applied(d *dispatcher, r *replica.Result) {
 }
 
 // beginSnapshots is called before the retained messages of a chunk of subscriptions are queued. If these are snapshots, from now on a
-// message that cannot be delivered closes the connection, since the marker promises that none is missing.
+// message that does not fit the queue or the client's packet size closes the connection, since the marker promises that none is missing.
 func (q *request) beginSnapshots() {
 	if q.snapshots != nil {
 		q.client.routes.snapshots++

@@ -20,7 +20,7 @@ import (
 type Config struct {
 	Syncs bool // the node syncs each event that it creates to disk before it continues
 
-	Self   int                // this node's index in Keys; -1: look it up by Key, which need not be in Keys
+	Self   int                // this node's index in Keys; -1: the node looks for its key in the current list of members
 	Keys   []*ecdsa.PublicKey // the founding members' keys, in the order of their address book
 	Key    *ecdsa.PrivateKey  // this node's key
 	Domain event.Domain       // identifies the cluster in the signatures of its first hashgraph's events
@@ -31,7 +31,7 @@ type Config struct {
 	Proposed bool
 
 	Disk   Disk          // nil: everything is kept in memory only
-	Past   string        // where this node's earlier data was, if Disk is empty; "": it never had any
+	Past   string        // if Disk has no data, the path of the data that the node has lost; "": the node is new
 	Policy driver.Policy // zero: the driver's defaults
 	Limits driver.Limits // zero: the driver's defaults
 	// History records the applied transactions; nil: they are not recorded.

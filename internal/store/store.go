@@ -24,7 +24,7 @@ type Durability int
 // neither loses an urgent record (one that this node created) or any record before it; see Store.Append.
 const (
 	Flush Durability = iota // in the background, every Config.FlushInterval
-	Sync                    // before Append returns
+	Sync                    // before an Append of urgent records returns
 )
 
 // Config configures a Store. Dir must be set.

@@ -106,7 +106,7 @@ func (c *Connection) Link(resume bool, tell func(string)) (client.Link, error) {
 	if err != nil {
 		return client.Link{}, err
 	}
-	o, err := c.options(resume || c.ResumeIfSeveral && len(c.servers) > 1)
+	o, err := c.options(resume || c.ResumeIfSeveral && len(all) > 1)
 	if err != nil {
 		return client.Link{}, err
 	}

@@ -18,6 +18,7 @@ func TestSeveralServersKeepTheSessionWhereverTheyAreNamed(t *testing.T) {
 		{one, "--server " + two, true},
 		{two, "--server " + one, false},
 		{two, "--port 1", false},
+		{two, "--url " + one + "/t", false},
 	} {
 		t.Setenv("FOXMQ_SERVER", test.variable)
 		c, flags := &Connection{ResumeIfSeveral: true}, pflag.NewFlagSet("", pflag.ContinueOnError)

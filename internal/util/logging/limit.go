@@ -16,7 +16,7 @@ const (
 )
 
 // Limit returns a logger for messages that clients or attackers can cause as often as they like. It drops messages that are too frequent,
-// and reports their number in the field left_out of the next message written.
+// and reports their number in the field left_out of the next line with the same text.
 func Limit(log *zap.Logger) *zap.Logger {
 	return log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
 		return &limited{c, &budgets{of: map[string]*budget{}}}
