@@ -61,3 +61,28 @@ func TestPeersAheadHoldBack(t *testing.T) {
 		t.Errorf("when one of two has started again it made %d events", len(n.made))
 	}
 }
+
+// A node that decides rounds but stays far behind gives up on gossip. One faulty peer cannot make it do so.
+func TestFarBehindForLongIsLost(t *testing.T) {
+	for _, test := range []struct {
+		senders []int // the peers that have sent events of far later rounds
+		want    State
+	}{{[]int{1, 2}, Lost}, {[]int{1}, Behind}} {
+		c := startClusterWith(t, Config{Members: 4}, 5*ms)
+		n := c.nodes[0]
+		n.ahead[1], n.ahead[2] = 10*lostRounds, 10*lostRounds
+		for _, peer := range test.senders {
+			n.peers[peer].reached = 10 * lostRounds
+		}
+		for _, want := range []State{Behind, test.want} {
+			before := n.engine.Pending()
+			for range 12 {
+				c.submit(1, 1)
+				c.run(lostTimeout / 20)
+			}
+			if got := n.State(); got != want || n.engine.Pending() == before {
+				t.Errorf("with senders %v: state %d in round %d after round %d, want %d", test.senders, got, n.engine.Pending(), before, want)
+			}
+		}
+	}
+}

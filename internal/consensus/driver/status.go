@@ -29,15 +29,16 @@ type State int
 // States of a driver.
 const (
 	Observing State = iota // waiting for peers to report the node's last event
-	Lost                   // like Observing or Behind, but peers no longer have the missing events: a snapshot is needed
+	Lost                   // like Observing or Behind, but gossip cannot catch it up: it needs a peer's log or a snapshot
 	Behind                 // peers are several rounds ahead; fetching missing events
 	Active                 // creating events
 	Doubled                // another process signs with this node's key; not creating events until restarted
 	Waiting                // ready to create events, but stopped by Hold
 )
 
-// lostTimeout is how many ns a node may be behind without deciding a round before its state is Lost.
-const lostTimeout = 10e9
+// A node that has been behind for lostTimeout ns is Lost if it has decided no round in that time, or is still lostRounds behind. Gossip
+// gains only slowly on a busy cluster; a peer's log or checkpoint is much faster.
+const lostTimeout, lostRounds = 10e9, 1024
 
 // PeerStatus is the driver's knowledge of a peer.
 type PeerStatus struct {
@@ -90,7 +91,7 @@ func (d *Driver) State() State {
 		return Observing
 	case d.double.Seq > 0:
 		return Doubled
-	case d.behindAt > 0 && d.time >= max(d.behindAt, d.decidedAt)+lostTimeout:
+	case d.behindAt > 0 && d.time >= d.behindAt+lostTimeout && (d.time >= d.decidedAt+lostTimeout || d.peersAhead(lostRounds)):
 		return Lost
 	case d.behind():
 		return Behind
@@ -107,15 +108,12 @@ const behindRounds = 3
 func (d *Driver) behind() bool {
 	n := 0
 	for _, round := range d.ahead {
-		if d.isAhead(round) {
+		if round >= d.engine.Pending()+behindRounds {
 			n++
 		}
 	}
 	return n > d.faults
 }
-
-// isAhead reports whether a node that is deciding the given round is several rounds ahead.
-func (d *Driver) isAhead(round uint64) bool { return round >= d.engine.Pending()+behindRounds }
 
 // mustCatchUp reports whether the node has to catch up before it creates events, because its events would already be ancient to
 // the others.
@@ -123,13 +121,13 @@ func (d *Driver) isAhead(round uint64) bool { return round >= d.engine.Pending()
 // Events do not prove that their creators are still ahead. After all machines lost power, one of them may have kept events that their
 // creators lost, and no node would ever reach the rounds of these events. So once no round was decided for a while, and until this node is
 // no longer behind, a peer counts as ahead only if that peer itself has sent events of such rounds.
-func (d *Driver) mustCatchUp() bool { return d.behind() && (!d.stuckBehind || d.peersAhead()) }
+func (d *Driver) mustCatchUp() bool { return d.behind() && (!d.stuckBehind || d.peersAhead(behindRounds)) }
 
-// peersAhead reports whether at least one correct peer has sent events that only a node several rounds ahead can have.
-func (d *Driver) peersAhead() bool {
+// peersAhead reports whether at least one correct peer has sent events that only a node that many rounds ahead can have.
+func (d *Driver) peersAhead(rounds uint64) bool {
 	n := 0
 	for p := range d.peers {
-		if d.isAhead(d.peers[p].reached) {
+		if d.peers[p].reached >= d.engine.Pending()+rounds {
 			n++
 		}
 	}
