@@ -28,7 +28,7 @@ var errTooLong = errors.New("transfer exceeded its time limit")
 // fetchPause is how long a node waits between two rounds of asking its peers.
 const fetchPause = time.Second
 
-// fetcher catches up a node that gossip cannot help, because the peers no longer have the missing events in memory. Such a node
+// fetcher catches up a node that gossip cannot help, because the missing events are too many, or no longer in memory. Such a node
 // is called lost. The fetcher reads a peer's log or, if that is not enough, fetches and installs a peer's checkpoint.
 type fetcher struct {
 	node      *Node

@@ -62,26 +62,30 @@ func TestPeersAheadHoldBack(t *testing.T) {
 	}
 }
 
-// A node that decides rounds but stays far behind gives up on gossip. One faulty peer cannot make it do so.
+// A node that decides rounds but stays far behind gives up on gossip, unless most of the way is done. One faulty peer cannot make it do so.
 func TestFarBehindForLongIsLost(t *testing.T) {
+	const far = 4 * lostRounds
 	for _, test := range []struct {
-		senders []int // the peers that have sent events of far later rounds
-		want    State
-	}{{[]int{1, 2}, Lost}, {[]int{1}, Behind}} {
+		senders  []int  // the peers that have sent events of later rounds
+		gap      uint64 // by how many rounds they are ahead
+		progress uint64 // how many more rounds the node has decided since it fell behind
+		want     State
+	}{{[]int{1, 2}, far, 0, Lost}, {[]int{1}, far, 0, Behind}, {[]int{1, 2}, lostRounds - 1, 0, Behind}, {[]int{1, 2}, far, far, Behind}} {
 		c := startClusterWith(t, Config{Members: 4}, 5*ms)
 		n := c.nodes[0]
-		n.ahead[1], n.ahead[2] = 10*lostRounds, 10*lostRounds
-		for _, peer := range test.senders {
-			n.peers[peer].reached = 10 * lostRounds
-		}
+		n.ahead[1], n.ahead[2] = 10*far, 10*far
+		n.behindFrom -= test.progress // may wrap around, as the difference to the pending round does
 		for _, want := range []State{Behind, test.want} {
 			before := n.engine.Pending()
 			for range 12 {
 				c.submit(1, 1)
 				c.run(lostTimeout / 20)
 			}
+			for _, peer := range test.senders {
+				n.peers[peer].reached = n.engine.Pending() + test.gap
+			}
 			if got := n.State(); got != want || n.engine.Pending() == before {
-				t.Errorf("with senders %v: state %d in round %d after round %d, want %d", test.senders, got, n.engine.Pending(), before, want)
+				t.Errorf("%+v: state %d in round %d after round %d, want %d", test, got, n.engine.Pending(), before, want)
 			}
 		}
 	}

@@ -240,6 +240,7 @@ type Driver struct {
 	decidedAt   int64          // when a round was last decided, in the driver's own time
 	retriedFor  int64          // the value of decidedAt when refused events were last requested again
 	behindAt    int64          // since when the node is behind, in the driver's own time; 0 if it is not
+	behindFrom  uint64         // the pending round when the node was last not behind
 	stuckBehind bool           // the node has been behind for a while without deciding a round
 	held        bool           // the caller forbids creating events
 	progressAt  int64          // last time at which an event was inserted or none was waiting, in the driver's own time

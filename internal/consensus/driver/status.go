@@ -36,8 +36,7 @@ const (
 	Waiting                // ready to create events, but stopped by Hold
 )
 
-// A node that has been behind for lostTimeout ns is Lost if it has decided no round in that time, or is still lostRounds behind. Gossip
-// gains only slowly on a busy cluster; a peer's log or checkpoint is much faster.
+// A node that has been behind for lostTimeout ns is Lost if it has decided no round in that time, or gains too slowly.
 const lostTimeout, lostRounds = 10e9, 1024
 
 // PeerStatus is the driver's knowledge of a peer.
@@ -91,7 +90,7 @@ func (d *Driver) State() State {
 		return Observing
 	case d.double.Seq > 0:
 		return Doubled
-	case d.behindAt > 0 && d.time >= d.behindAt+lostTimeout && (d.time >= d.decidedAt+lostTimeout || d.peersAhead(lostRounds)):
+	case d.behindAt > 0 && d.time >= d.behindAt+lostTimeout && (d.time >= d.decidedAt+lostTimeout || d.gainsTooSlowly()):
 		return Lost
 	case d.behind():
 		return Behind
@@ -121,7 +120,9 @@ func (d *Driver) behind() bool {
 // Events do not prove that their creators are still ahead. After all machines lost power, one of them may have kept events that their
 // creators lost, and no node would ever reach the rounds of these events. So once no round was decided for a while, and until this node is
 // no longer behind, a peer counts as ahead only if that peer itself has sent events of such rounds.
-func (d *Driver) mustCatchUp() bool { return d.behind() && (!d.stuckBehind || d.peersAhead(behindRounds)) }
+func (d *Driver) mustCatchUp() bool {
+	return d.behind() && (!d.stuckBehind || d.peersAhead(behindRounds))
+}
 
 // peersAhead reports whether at least one correct peer has sent events that only a node that many rounds ahead can have.
 func (d *Driver) peersAhead(rounds uint64) bool {
@@ -134,6 +135,12 @@ func (d *Driver) peersAhead(rounds uint64) bool {
 	return n > d.faults
 }
 
+// gainsTooSlowly reports whether the node lacks at least lostRounds rounds, and more than it has decided since it fell behind. On a busy
+// cluster gossip may then take minutes, and a peer's checkpoint is worth the restart that it costs.
+func (d *Driver) gainsTooSlowly() bool {
+	return d.peersAhead(max(lostRounds, d.engine.Pending()-d.behindFrom))
+}
+
 // updateBehind records since when the node is behind, and whether it has been behind for a while without deciding a round.
 func (d *Driver) updateBehind() {
 	d.behindAt = since(d.behindAt, d.behind(), d.time)
@@ -142,7 +149,7 @@ func (d *Driver) updateBehind() {
 	}
 	switch {
 	case d.behindAt == 0:
-		d.stuckBehind = false
+		d.stuckBehind, d.behindFrom = false, d.engine.Pending()
 	case d.time >= max(d.behindAt, d.decidedAt)+stallTimeout:
 		d.stuckBehind = true
 	}
