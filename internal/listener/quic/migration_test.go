@@ -53,8 +53,10 @@ func TestTheClientMigrates(t *testing.T) {
 	if err := path.Switch(); err != nil {
 		t.Fatal(err)
 	}
+	outer := abroad.Conn.LocalAddr().String()
+	kit.Await(t, "the server to find the client at "+outer, func() bool { // the server follows only after it has probed the path too
+		converse(t, stream, conn)
+		return conn.RemoteAddr().String() == outer
+	})
 	converse(t, stream, conn)
-	if got, want := conn.RemoteAddr().String(), abroad.Conn.LocalAddr().String(); got != want {
-		t.Errorf("the client is at %s, and the server thinks at %s", want, got)
-	}
 }
