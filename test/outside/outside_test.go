@@ -48,7 +48,8 @@ func TestExamples(t *testing.T) {
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + clone + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
 		"GOPRIVATE=" + module, "GOPROXY=file://" + filepath.Join(cache, "cache", "download"), "GOSUMDB=off",
 		"GOMODCACHE=" + filepath.Join(work, "modules"),
-		"GOFLAGS=-modcacherw -mod=mod -trimpath", "CGO_ENABLED=0", // as make build, which has compiled much of it
+		"GOROOT=" + strings.TrimSpace(run(t, root, nil, "go", "env", "GOROOT")), // go doc needs it if it cannot list all modules
+		"GOFLAGS=-modcacherw -mod=mod -trimpath", "CGO_ENABLED=0",               // as make build, which has compiled much of it
 	}
 	run(t, program, env, "go", "mod", "init", "example.com/program")
 	run(t, program, env, "go", "get", module+"@"+commit)
