@@ -82,16 +82,21 @@ func TestCopiesCatchUp(t *testing.T) {
 	}
 }
 
-// A copy of a data directory may end with events that no other node has. Peers then cannot tell from its tips which events of
-// those creators it holds. It must still get what it lacks, however many known events come first.
-func TestUnknownTipsHideNoChain(t *testing.T) {
+// logOf returns the log of a node whose cluster of four has ordered so many transactions, one after the other.
+func logOf(t *testing.T, transactions int) (log []*event.Event) {
 	c := startClusterWith(t, Config{Members: 4}, 5*ms)
-	var log []*event.Event
 	c.nodes[0].told = func(r Ready) { log = append(log, r.Persist...) }
-	for range 100 {
+	for range transactions {
 		c.submit(1, 1)
 		c.run(30 * ms)
 	}
+	return log
+}
+
+// A copy of a data directory may end with events that no other node has. Peers then cannot tell from its tips which events of
+// those creators it holds. It must still get what it lacks, however many known events come first.
+func TestUnknownTipsHideNoChain(t *testing.T) {
+	log := logOf(t, 100)
 	for _, test := range []struct {
 		unknown []int // creators of an event that only node 3 has
 		bug     Mutation
@@ -128,14 +133,8 @@ func TestOldCopyIsHandedAllOnce(t *testing.T) {
 	if testing.Short() {
 		t.Skip("left to make test-system")
 	}
-	c := startClusterWith(t, Config{Members: 4}, 5*ms)
-	var log []*event.Event
-	c.nodes[0].told = func(r Ready) { log = append(log, r.Persist...) }
-	for range 300 {
-		c.submit(1, 1)
-		c.run(30 * ms)
-	}
-	c = newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)
+	log := logOf(t, 300)
+	c := newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)
 	c.cut = []bool{false, true, true, false}
 	replay(c.nodes[0], log)
 	replay(c.nodes[3], log[:len(log)/10])
@@ -155,14 +154,8 @@ func TestOldCopyIsHandedAllOnce(t *testing.T) {
 // A node drops the events that all peers have, and with them the tips of a peer that lags. That peer still gets the oldest events first.
 // Otherwise they would overflow its buffer for waiting events, and be sent again and again.
 func TestDroppedTipsDoNotReverseAnswers(t *testing.T) {
-	c := startClusterWith(t, Config{Members: 4}, 5*ms)
-	var log []*event.Event
-	c.nodes[0].told = func(r Ready) { log = append(log, r.Persist...) }
-	for range 100 {
-		c.submit(1, 1)
-		c.run(30 * ms)
-	}
-	c = newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)
+	log := logOf(t, 100)
+	c := newCluster(Config{Members: 4, Limits: Limits{MessageEvents: longAnswerEvents, WaitingEvents: 2 * longAnswerEvents}}, 5*ms)
 	c.cut = []bool{false, true, true, false}
 	shared, ahead := log[:len(log)/10], c.nodes[0].window
 	replay(c.nodes[0], log)

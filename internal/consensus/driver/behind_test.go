@@ -62,7 +62,8 @@ func TestPeersAheadHoldBack(t *testing.T) {
 	}
 }
 
-// A node that decides rounds but stays far behind gives up on gossip, unless most of the way is done. One faulty peer cannot make it do so.
+// A node that decides rounds but stays far behind gives up on gossip, unless it has decided more rounds than it lacks. One faulty peer
+// cannot make it do so.
 func TestFarBehindForLongIsLost(t *testing.T) {
 	const far = 4 * lostRounds
 	for _, test := range []struct {
@@ -73,6 +74,10 @@ func TestFarBehindForLongIsLost(t *testing.T) {
 	}{{[]int{1, 2}, far, 0, Lost}, {[]int{1}, far, 0, Behind}, {[]int{1, 2}, lostRounds - 1, 0, Behind}, {[]int{1, 2}, far, far, Behind}} {
 		c := startClusterWith(t, Config{Members: 4}, 5*ms)
 		n := c.nodes[0]
+		c.submit(1, 1)
+		if c.run(1e9); n.behindFrom != n.engine.Pending() {
+			t.Fatalf("in round %d, it would count its progress from round %d", n.engine.Pending(), n.behindFrom)
+		}
 		n.ahead[1], n.ahead[2] = 10*far, 10*far
 		n.behindFrom -= test.progress // may wrap around, as the difference to the pending round does
 		for _, want := range []State{Behind, test.want} {
