@@ -339,9 +339,14 @@ func (c *clients) drain() {
 	}
 	l.sleep(time.Second) // for duplicates, and for messages that were not acknowledged
 
-	h := c.crowd.History()
+	var h *verdict.History
+	kit.Comes(kit.Patience, func() bool { // a client that has all acknowledged messages may still be pausing before it reconnects
+		if h = c.crowd.History(); c.reader != nil {
+			h.Subscribers = append(h.Subscribers, c.reader.history())
+		}
+		return h.Judge().Count(verdict.Unequal) == 0
+	})
 	if c.reader != nil {
-		h.Subscribers = append(h.Subscribers, c.reader.history())
 		c.judge("queue", &verdict.History{Publishers: h.Publishers, Members: c.workers.History().Members})
 		c.judge("bridge", &verdict.History{Publishers: h.Publishers, Members: []verdict.Subscriber{c.bridged.history()}})
 		c.judge("direct", c.direct.History())

@@ -264,3 +264,13 @@ func (s *storm) awaitList(next *membership.List, hosts []*host, over <-chan stru
 		s.await("the next list is in force", readyWithin, inForce)
 	}
 }
+
+// In this life a will is published after a long outage, often while the reader of the history still pauses before it reconnects.
+func TestTheVerdictWaitsForAPausingReader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
+	for range 10 {
+		runLife(t, 50820, "")
+	}
+}
