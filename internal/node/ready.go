@@ -96,8 +96,10 @@ func (l *loop) prove() {
 // notePause revokes the proof if the loop has stood still for long, because the process was frozen or a write hung. The others may be far
 // ahead by now, although no connection has ended.
 func (l *loop) notePause(now int64) {
-	if due := l.driver.NextTick(); due != 0 && now-max(due, l.inputsRead) > readyPatience {
-		l.node.proof.revoke()
+	if now-l.inputsRead > readyPatience {
+		if due := l.driver.NextTick(); due != 0 && now-due > readyPatience { // otherwise the loop had nothing to do
+			l.node.proof.revoke()
+		}
 	}
 	l.inputsRead = now
 }
