@@ -27,6 +27,7 @@ type disk struct {
 	slow     atomic.Int32 // the faults that make it slow now; likewise full and hangs
 	full     atomic.Int32
 	hangs    atomic.Int32
+	hangsAt  atomic.Pointer[<-chan struct{}] // it also hangs once this is closed; nil: never
 
 	mu    sync.Mutex
 	files map[string]*durable // by path; guarded by mu
@@ -37,6 +38,11 @@ type durable struct {
 	info  fs.FileInfo // identifies the file, since its path may be given to another one
 	size  int64       // bytes that are synced
 	named bool        // the directory entry is synced
+}
+
+func (d *disk) hanging() bool {
+	at := d.hangsAt.Load()
+	return d.hangs.Load() > 0 || at != nil && pace.Closed(*at)
 }
 
 // losePower destroys some of what is not synced. No process may use the disk.
@@ -63,6 +69,7 @@ func (d *disk) losePower(rng *rand.Rand) (err error) {
 		}
 	}
 	clear(d.files)
+	d.hangsAt.Store(nil)
 	return err
 }
 
@@ -83,7 +90,7 @@ func (p processFS) wait(usual time.Duration) error {
 	if usual > 0 {
 		pace.Sleep(p.alive, usual)
 	}
-	for p.disk.hangs.Load() > 0 && p.alive.Err() == nil {
+	for p.disk.hanging() && p.alive.Err() == nil {
 		pace.Sleep(p.alive, 100*time.Millisecond)
 	}
 	if p.alive.Err() != nil {

@@ -121,14 +121,19 @@ func (s *storm) faultsAtSwitch(everybody []*host) {
 }
 
 // blackoutAtSwitch takes the power from all machines when the first node has switched. Whatever the durability, clients must notice only
-// a pause: the old graph was synced, and the new one has not ordered anything yet.
+// a pause: the old graph was synced, and the new one has not ordered anything yet. A lone member orders without any time passing, so the
+// disks stop with the log line.
 func (s *storm) blackoutAtSwitch(everybody []*host) {
 	f, changed := &fault{s, s.newRand(), everybody, between(s.rng, 0, time.Second)}, s.logged(membersChanged)
+	for _, h := range everybody {
+		h.disk.hangsAt.Store(&changed)
+	}
 	s.running.Go(func() {
 		select {
 		case <-changed:
 			f.strike(blackoutFault)
-		case <-time.After(readyWithin): // awaitList notices
+		case <-time.After(readyWithin):
+			f.fatalf("the members do not change")
 		}
 	})
 }
@@ -274,3 +279,6 @@ func TestTheVerdictWaitsForAPausingReader(t *testing.T) {
 		runLife(t, 50820, "")
 	}
 }
+
+// In this life four members become one, which could publish a will at the instant of the switch, and lose the acknowledgement with its power.
+func TestABlackoutAtTheSwitchToOneMember(t *testing.T) { runLife(t, 53263, "") }
