@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
@@ -20,13 +21,13 @@ type entry struct {
 }
 
 var (
-	validName = regexp.MustCompile(`^[\pL\pN_.@-]{1,64}$`)
+	validName = regexp.MustCompile(`^[\pL\pN_.@-]+$`) // a count in the pattern would copy these large classes, and take 2 MB
 	validHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
 func (e entry) check(name string) error {
 	switch {
-	case !validName.MatchString(name):
+	case !validName.MatchString(name) || utf8.RuneCountInString(name) > 64:
 		return fmt.Errorf("name %.80q: want 1 to 64 letters, digits and _ . @ -", name)
 	case name == Owner.Name:
 		return fmt.Errorf("the name %s is reserved for the node's own token: choose another", name)

@@ -13,11 +13,11 @@ import (
 
 const (
 	// tableAfter is the number of valid signatures after which a member's key gets a table of precomputed multiples. Verifying that
-	// many costs about as much as building the table.
+	// many costs more than building the table.
 	tableAfter = 128
-	// maxWidth is the largest digit width in bits (see table). It gives tables of 1.2 MiB. One more bit would double that, and save only 2 of
-	// 26 point additions.
-	maxWidth = 10
+	// maxWidth is the largest digit width in bits (see table). It gives tables of 400 KiB. One more bit would nearly double that, and
+	// save only 4 of 33 point additions.
+	maxWidth = 8
 	// maxPoints limits the number of curve points in the tables of all members, so that they take at most 16 MiB.
 	maxPoints = 16 << 20 / 96
 )
