@@ -577,3 +577,27 @@ func TestAnswerLeavesOutWhatTipsCover(t *testing.T) {
 		t.Errorf("sent %v, want %v", sent, want)
 	}
 }
+
+// Branches that are ancient do not count against their creator's limit. Peers would block a node that sent them the tips of all.
+func TestAncientForksLeaveFewTips(t *testing.T) {
+	n := start(4, 0)
+	invented := event.Parent{Creator: 1, Seq: 8, BirthRound: 1, ID: event.ID{8}}
+	highest := makeEvent(t, event.Event{Creator: 1, Seq: 9, BirthRound: 1, Parents: []event.Parent{invented}})
+	n.window.add(highest, 0)
+	for round := range uint64(event.MaxMessageIDs / 2) {
+		for branch := range int64(3) {
+			n.window.add(makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: round + 1, Time: branch}), 0)
+		}
+		if branches := n.window.branches(1); branches < 3 {
+			t.Fatalf("%d branches are left in round %d", branches, round+1)
+		}
+		n.window.expireAncient(round + 2)
+	}
+	tips := n.window.landmarks()
+	if _, err := event.DecodeMessage((&event.Message{Tips: tips}).Append(nil), event.Domain{}); err != nil {
+		t.Fatalf("%d tips: %v", len(tips), err)
+	}
+	if tips[len(tips)-1].ID != highest.ID() {
+		t.Error("the highest tip is gone")
+	}
+}

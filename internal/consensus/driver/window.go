@@ -225,8 +225,15 @@ func (w *window) addTip(v *vertex) {
 		x, y := a.event.ID(), b.event.ID()
 		return cmp.Or(cmp.Compare(a.event.Seq, b.event.Seq), bytes.Compare(x[:], y[:]))
 	})
+	lowest := slices.IndexFunc(kept[:len(kept)-1], func(t *vertex) bool { return t.ancient && !t.last })
+	if lowest >= 0 && len(kept) > manyTips {
+		kept = slices.Delete(kept, lowest, lowest+1)
+	}
 	w.tips[creator] = kept
 }
+
+// manyTips is the number of a creator's tips beyond which ancient ones are given up. The tips of all creators must fit into one message.
+const manyTips = 8
 
 // branches counts the creator's branches whose tip is not ancient.
 func (w *window) branches(creator int) int {
