@@ -82,7 +82,7 @@ func (p *peer) check(theirs hello, conn *quic.Conn) error {
 	return nil
 }
 
-// refuseBook refuses a peer that seems to be of another cluster. With the protocol foxmq-gossip/3, a node without data can then ask the
+// refuseBook refuses a peer that seems to be of another cluster. From foxmq-gossip/3 on, a node without data can then ask the
 // other for the cluster's first address book, and adopt it (founding.go).
 func (p *peer) refuseBook(book [sha256.Size]byte, conn *quic.Conn) error {
 	fields := []zap.Field{

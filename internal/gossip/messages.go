@@ -71,6 +71,7 @@ func (p *peer) begin() (*link, *queue) {
 	}
 	p.queue, p.changed = newQueue(p.t.cfg.QueueMessages, p.t.cfg.QueueBytes), time.Now()
 	l := p.link
+	p.queue.noOutlines = l.protocol < 4
 	p.queue.direct = func(o *outgoing) bool { return p.tryWrite(l, o) }
 	return l, p.queue
 }

@@ -75,6 +75,7 @@ func (p *peer) writeLong(l *link, o *outgoing) error {
 // queue holds the messages to be sent to one peer on one connection.
 type queue struct {
 	maxMessages, maxBytes int
+	noOutlines            bool // the peer's program is too old for outlines of events
 
 	ready pace.Signal // raised when there may be messages
 	// direct, if not nil, writes a message without waiting, or returns false. That saves waking the sending goroutine.

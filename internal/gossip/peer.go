@@ -226,6 +226,11 @@ func (p *peer) push(o *outgoing) bool {
 	if q == nil {
 		return false
 	}
+	if o.message.Outlines && q.noOutlines {
+		whole := *o.message
+		whole.Outlines = false
+		o = newOutgoing(&whole, o.epoch)
+	}
 	dropped := q.push(o)
 	if dropped > 0 {
 		p.overflows.Add(1)

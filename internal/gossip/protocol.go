@@ -8,15 +8,16 @@ import (
 	"go.uber.org/zap"
 )
 
-// ALPN names of the supported protocols. They have the same messages, but only programs with the newer one support machine levels
-// (versions of the replicated state machine) above the first.
+// ALPN names of the supported protocols. Programs with protocol 3 support machine levels (versions of the replicated state machine) above
+// the first. Protocol 4 adds outlines of events.
 const (
 	protocol2 = "foxmq-gossip/2"
 	protocol3 = "foxmq-gossip/3"
+	protocol4 = "foxmq-gossip/4"
 )
 
 // protocols lists the supported ALPN names, the preferred one first.
-var protocols = []string{protocol3, protocol2}
+var protocols = []string{protocol4, protocol3, protocol2}
 
 // tooOld is the log message about a peer whose FoxMQ release does not support the cluster's machine level.
 const tooOld = "peer's program is too old for this cluster; replace it"
@@ -24,7 +25,7 @@ const tooOld = "peer's program is too old for this cluster; replace it"
 // offered returns the ALPN names that this node now accepts in a TLS handshake.
 func (t *Transport) offered() []string {
 	if t.raised.Load() {
-		return protocols[:1]
+		return protocols[:2]
 	}
 	return protocols
 }
@@ -56,10 +57,7 @@ func (t *Transport) isTooOld(l *link) bool { return t.raised.Load() && l.protoco
 
 // protocolOf returns the number of a connection's protocol.
 func protocolOf(conn *quic.Conn) int {
-	if conn.ConnectionState().TLS.NegotiatedProtocol == protocol3 {
-		return 3
-	}
-	return 2
+	return 4 - slices.Index(protocols, conn.ConnectionState().TLS.NegotiatedProtocol)
 }
 
 // noticeOutdated logs that a node is about to be refused because it only has the old protocol. The node has not proved its key yet, so the

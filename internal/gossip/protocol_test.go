@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"errors"
@@ -13,12 +14,12 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// The tests in this file play a program that only supports foxmq-gossip/2, as earlier releases do.
+// The tests in this file play a program that only supports an older protocol, as earlier releases do.
 
 func TestNewProgramsSpeakTheNewProtocol(t *testing.T) {
 	nodes := pair(t, asIs)
 	for _, n := range nodes {
-		if got := n.Peers()[0].Protocol; got != 3 {
+		if got := n.Peers()[0].Protocol; got != 4 {
 			t.Errorf("%d speaks protocol %d", n.cfg.Self, got)
 		}
 		n.Raise()
@@ -27,6 +28,27 @@ func TestNewProgramsSpeakTheNewProtocol(t *testing.T) {
 	exchange(t, nodes[0], nodes[1], &event.Message{})
 	if s := nodes[0].Peers()[0]; !s.Connected || s.Connects != 1 {
 		t.Errorf("after the rise: %+v", s)
+	}
+}
+
+func TestOnlyNewProgramsGetOutlines(t *testing.T) {
+	for protocol, outlines := range map[string]bool{protocol2: false, protocol3: false, protocol4: true} {
+		n, members := besieged(t, setup{})
+		conn, err := intrudeAs(t, members[0].addr, members[1].key, protocol)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stream := say(t, conn, greeting(n, func(*hello) {}))
+		n.awaitConnected(t, 1)
+		events := []*event.Event{newEvent(t, n.cfg.Book, 10)}
+		n.Send(1, &event.Message{Events: events, Outlines: true})
+		if _, err := readHello(stream); err != nil {
+			t.Fatal(err)
+		}
+		got, err := readFrame(stream, event.MaxMessage)
+		if want := (&event.Message{Events: events, Outlines: outlines}).Append(nil); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s: got %x, %v; want %x", protocol, got, err, want)
+		}
 	}
 }
 

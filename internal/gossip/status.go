@@ -46,7 +46,7 @@ type PeerStatus struct {
 	Addr       string // the address in the address book
 	Connected  bool
 	For        time.Duration // time since the peer last connected or disconnected
-	Protocol   int           // version of foxmq-gossip, 2 or 3; 0 if not connected
+	Protocol   int           // version of foxmq-gossip, 2 to 4; 0 if not connected
 	RemoteAddr string        // the address of the connection; "" if not connected
 	RTT        time.Duration // smoothed round-trip time, 0 if unknown
 

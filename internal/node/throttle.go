@@ -23,7 +23,7 @@ const (
 )
 
 // A peer's useless messages and requests may take 1/wasteShare of a core, with bursts of wasteBurst ns. Correct peers stay far below that:
-// they send an event as soon as they have it, and pass each on once or twice. A peer that uses more is read more slowly.
+// they send an event as soon as they have it, and seldom pass one on. A peer that uses more is read more slowly.
 const (
 	wasteShare = 5
 	wasteBurst = int64(time.Second / wasteShare)

@@ -117,7 +117,9 @@ func sizeOf(m *event.Message) int {
 	const head, hash, signed = 40, 40, 120
 	size := head + hash*(len(m.Tips)+len(m.Want))
 	for _, e := range m.Events {
-		size += signed + hash*len(e.Parents) + len(e.Payload)
+		if size += signed + len(e.Payload); !m.Outlines {
+			size += hash * len(e.Parents)
+		}
 	}
 	return size
 }

@@ -221,6 +221,9 @@ func (w *World) deliver(from, to int, m *event.Message) {
 	if t.puppet != nil {
 		t.puppet.receive(from, m)
 	}
+	if m.Outlines { // only the wire makes them incomplete
+		m, _ = event.DecodeMessage(m.Append(nil), domain) // a driver's message is well-formed
+	}
 	for _, h := range t.hosts {
 		if h.receivesFrom(from) {
 			h.receive(from, m)

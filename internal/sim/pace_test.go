@@ -43,3 +43,14 @@ func run(t *testing.T, sc Scenario) Result {
 	}
 	return r
 }
+
+// A round needs two events of each member. Where all delays are equal, more events do not order anything sooner.
+func TestFewEventsOrderRareTransactions(t *testing.T) {
+	t.Parallel()
+	sc := Scenario{Seed: 1, Members: 4, Rounds: 100, Network: Network{Delay: 20e6, Jitter: 0.02}}
+	sc.Gap = 200e6
+	r := run(t, sc)
+	if events := float64(r.Events) / float64(4*r.Rounds); events > 4.5 {
+		t.Errorf("each member makes %.2f events in a round", events)
+	}
+}

@@ -13,27 +13,28 @@ const maxCreations = 16
 
 // creator is the state needed for creating this node's events ("own events"). A witness is a member's first event in a round.
 type creator struct {
-	own        *vertex         // the last own event, nil if none
-	seq        uint64          // sequence number of the last own event, 0 if none
-	first      uint64          // sequence number of the first own event since the start
-	last       int64           // when the last own event was created, in the driver's own time
-	made       [madeKept]int64 // creation times of own events, by sequence number modulo madeKept
-	seen       []*vertex       // by creator: the last of that creator's events that an own event has used as a parent
-	others     []*vertex       // the last result of otherParents
-	unseen     members         // creators of events that were inserted since the last own event
-	changed    bool            // events were inserted since plan last checked for an urgent reason to create an event
-	echoRound  int64           // highest round in which an own event sees witnesses of a supermajority
-	submitted  int64           // when the latest transaction was submitted, by this node's clock
-	opening    int64           // the latest round that an own event could open, that is, be this node's witness of
-	openAt     int64           // when opening that round became possible, in the driver's own time
-	lingerTill int64           // until when the event that opens that round has to wait (see linger), in the driver's own time
-	undecided  int             // number of own events since a round was last decided
-	batch      int             // transactions in the last own event that had any
-	median     int64           // median delay to the connected peers, in ns
-	minAverage int64           // minimum average interval between own events of any kind, in ns
-	interval   int64           // interval before an own event that is not urgent, in ns; see Policy.MinInterval
-	pace       int64           // lower bound on interval, set by SetPace
-	err        error           // why the last own event could not be created, nil if it was
+	own           *vertex         // the last own event, nil if none
+	seq           uint64          // sequence number of the last own event, 0 if none
+	first         uint64          // sequence number of the first own event since the start
+	last          int64           // when the last own event was created, in the driver's own time
+	made          [madeKept]int64 // creation times of own events, by sequence number modulo madeKept
+	seen          []*vertex       // by creator: the last of that creator's events that an own event has used as a parent
+	others        []*vertex       // the last result of otherParents
+	unseen        members         // creators of events that were inserted since the last own event
+	unseenMatters bool            // one of these events has transactions or is a witness
+	changed       bool            // events were inserted since plan last checked for an urgent reason to create an event
+	echoRound     int64           // highest round in which an own event sees witnesses of a supermajority
+	submitted     int64           // when the latest transaction was submitted, by this node's clock
+	opening       int64           // the latest round that an own event could open, that is, be this node's witness of
+	openAt        int64           // when opening that round became possible, in the driver's own time
+	lingerTill    int64           // until when the event that opens that round has to wait (see linger), in the driver's own time
+	undecided     int             // number of own events since a round was last decided
+	batch         int             // transactions in the last own event that had any
+	median        int64           // median delay to the connected peers, in ns
+	minAverage    int64           // minimum average interval between own events of any kind, in ns
+	interval      int64           // interval before an own event that is not urgent, in ns; see Policy.MinInterval
+	pace          int64           // lower bound on interval, set by SetPace
+	err           error           // why the last own event could not be created, nil if it was
 }
 
 // plan describes an own event to be created.
@@ -53,6 +54,7 @@ func (d *Driver) create() {
 			return
 		}
 		d.insertArrivals()
+		d.fillInOutlines()
 	}
 }
 
@@ -79,8 +81,8 @@ func (d *Driver) plan() (plan, bool) {
 		return plan{}, false
 	}
 	p := plan{others: d.otherParents()}
-	news := len(p.others) > 0
-	if due && !d.capped() && (payload || work && news) { // reasons (c), (d)
+	unseen := len(p.others) > 0
+	if due && !d.capped() && (payload || work && unseen) { // reasons (c), (d)
 		p.preview = d.preview(p.others)
 		return p, !d.linger(p.preview)
 	}
@@ -92,7 +94,7 @@ func (d *Driver) plan() (plan, bool) {
 		return plan{}, false
 	}
 	c.changed = false
-	return p, p.preview.Advances || news && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // reasons (a), (b)
+	return p, p.preview.Advances || unseen && p.preview.Echoes >= d.quorum && p.preview.Round > c.echoRound // reasons (a), (b)
 }
 
 // capped reports whether events that are not urgent (reasons (c) and (d); see Driver.plan) must wait because too many own events are not
@@ -235,7 +237,7 @@ func (d *Driver) makeEvent(p plan) bool {
 	if p.preview.Echoes >= d.quorum {
 		c.echoRound = max(c.echoRound, p.preview.Round)
 	}
-	c.unseen = members{}
+	c.unseen, c.unseenMatters = members{}, false
 	c.own = d.insert(e)
 	c.own.mine = true
 	d.push(c.own)

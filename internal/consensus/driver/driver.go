@@ -341,14 +341,12 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 		d.recordBoot(from, m.Boot)
 	}
 	d.recordFounding(from, m)
-	before := d.changes
-	d.detectLostEvents(m.Events)
-	d.recordAnswered(from, m.Events)
-	for _, e := range m.Events {
-		d.receiveEvent(from, e)
-	}
-	if d.changes > before && d.isLongAnswer(m.Events) {
-		d.requestRest(from)
+	if m.Outlines {
+		for _, o := range m.Events {
+			d.receiveOutline(from, o)
+		}
+	} else {
+		d.receiveEvents(from, m.Events)
 	}
 	if len(m.Tips) > 0 || m.Answer {
 		d.receiveTips(from, m)

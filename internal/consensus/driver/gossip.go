@@ -35,6 +35,8 @@ type peer struct {
 	timerResetAt    uint64           // 1 + Driver.changes when restartStrandedTimer last took effect for this peer
 	tipsSentAt      int64            // when tips were last sent to it, in the driver's own time
 	tipsSentChanges uint64           // the value of Driver.changes at that time
+	latest          event.Parent     // the last of its own events that it has sent
+	outlines        []*outline       // outlines of its events that wait for their parents, oldest first
 	out             []*event.Message // messages to send; events may still be added to the last one
 	outEvents       int              // number of events in the last message
 	outBytes        int              // approximate size of the last message
@@ -89,14 +91,23 @@ func (d *Driver) wasSent(v *vertex, to int) bool {
 // push sends an own event to every peer, preceded by those of its ancestors that the peer may have missed.
 func (d *Driver) push(own *vertex) {
 	for p := range d.peers {
-		if p != d.self && d.peers[p].connected {
-			d.sendEvents(p, append(d.missedBy(p, own), own))
+		if p == d.self || !d.peers[p].connected {
+			continue
+		}
+		if missed := d.missedBy(p, own); len(missed) > 0 || !d.takesOutline(p, own.event) {
+			d.sendEvents(p, append(missed, own))
+		} else {
+			d.send(p, &event.Message{Events: []*event.Event{own.event}, Outlines: true})
+			d.noteSent(own, p)
+		}
+		if d.time >= d.tipsDue(p)-d.policy.BusyTips/8 { // tips that are nearly due can share the event's datagram
+			d.sendTips(p)
 		}
 	}
 }
 
-// missedBy returns the ancestors of the event own that the peer is not known to have, although their creators sent them more than a round
-// trip ago. If there are too many, it returns none, and the peer has to request them.
+// missedBy returns the ancestors of the event own that the peer is not known to have, although they were sent more than a round trip ago.
+// It leaves out those that a connected peer has created, and returns none if there are too many. The peer has to request what it lacks.
 func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 	limit := 16 * len(d.peers)
 	old := d.time - 2*d.lossTimeout(peer)
@@ -107,7 +118,7 @@ func (d *Driver) missedBy(peer int, own *vertex) []*vertex {
 		if v.ancient || visited > limit || v.known.has(peer) || d.wasSent(v, peer) {
 			return false
 		}
-		if v.since+transit(v.event) <= old {
+		if !d.peers[v.event.Creator].connected && v.since+transit(v.event) <= old {
 			missed = append(missed, v)
 		}
 		return true
@@ -166,7 +177,7 @@ func (d *Driver) receiveTips(from int, m *event.Message) {
 		}
 		if v := d.window.byID[t.ID]; v != nil {
 			d.window.mark(v, from)
-		} else if d.waiting.byID[t.ID] == nil && !d.expired.has(t.ID) {
+		} else if !d.has(t.ID) {
 			d.want(t.ID, from, true)
 		}
 	}

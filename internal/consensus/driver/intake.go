@@ -13,6 +13,20 @@ type arrival struct {
 	from  int
 }
 
+// receiveEvents takes the events of a message.
+func (d *Driver) receiveEvents(from int, events []*event.Event) {
+	before := d.changes
+	d.detectLostEvents(events)
+	d.recordAnswered(from, events)
+	for _, e := range events {
+		d.receiveEvent(from, e)
+	}
+	if d.changes > before && d.isLongAnswer(events) {
+		d.requestRest(from)
+	}
+	d.fillInOutlines()
+}
+
 // receiveEvent inserts an event, queues it until it can be inserted, or drops it.
 func (d *Driver) receiveEvent(from int, e *event.Event) {
 	if e.Creator >= len(d.peers) {
@@ -21,6 +35,9 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 	}
 	d.ahead[e.Creator] = max(d.ahead[e.Creator], e.BirthRound)
 	d.peers[from].reached = max(d.peers[from].reached, e.BirthRound)
+	if e.Creator == from {
+		d.peers[from].latest = e.AsParent()
+	}
 	id := e.ID()
 	switch v := d.window.byID[id]; {
 	case v != nil:
@@ -221,6 +238,7 @@ func (d *Driver) accept(a arrival) {
 		d.checkAuthor(v, a.from)
 	}
 	d.creator.unseen.add(a.event.Creator)
+	d.creator.unseenMatters = d.creator.unseenMatters || len(a.event.Payload) > 0 || d.engine.Witness(a.event.ID())
 	d.echo(a.event.Creator, v.own)
 }
 

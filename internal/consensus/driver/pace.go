@@ -104,14 +104,10 @@ func (d *Driver) linger(p consensus.Preview) bool {
 	if c.opening != p.Round {
 		c.opening, c.openAt = p.Round, d.time
 	}
-	wait, others := int64(0), d.activeMembers()
-	switch {
-	case p.Round > int64(d.engine.Pending())+2 && p.Electors < others:
-		wait = c.median / 2
-	case p.Near < others:
-		wait = c.median / 4
+	c.lingerTill = c.openAt
+	if others := d.activeMembers(); p.Near < others || p.Round > int64(d.engine.Pending())+2 && p.Electors < others {
+		c.lingerTill += min(c.median/2, d.policy.MaxInterval)
 	}
-	c.lingerTill = c.openAt + min(wait, d.policy.MaxInterval)
 	return d.time < c.lingerTill
 }
 
@@ -133,8 +129,14 @@ func (d *Driver) spacing() int64 {
 	if len(d.peers) == 1 && (c.batch < fewTransactions || c.batch >= manyTransactions) && c.err == nil {
 		return 0
 	}
+	if !c.unseenMatters && c.err == nil && !d.cfg.Source.Waiting() {
+		return max(c.minAverage, idleFactor*c.interval, c.pace)
+	}
 	return max(c.minAverage, c.interval, c.pace)
 }
+
+// idleFactor multiplies the interval if there are neither transactions nor witnesses to pass on. An urgent event then usually comes first.
+const idleFactor = 2
 
 // A single-node cluster does not wait after an event with fewer than fewTransactions, because it expects no more soon. Nor
 // does it wait after one with manyTransactions or more, because the signature is then a small part of the cost.

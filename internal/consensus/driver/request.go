@@ -15,6 +15,8 @@ const (
 	maxTipAsks = 3
 	// maxAskDelay bounds, in ns, how long the node waits for an event to arrive unasked (a push) before it requests it.
 	maxAskDelay = 100e6
+	// lateMargin is by how many ns an event may usually be late, because a process waits for a processor or a radio for its turn.
+	lateMargin = 8e6
 	// minAskTimeout and maxAskTimeout bound the interval, in ns, between two requests for the same event.
 	minAskTimeout, maxAskTimeout = 20e6, 5e9
 	// maxSilence bounds, in ns, the pause in requests to a peer that does not answer; only a long network delay makes the pause longer. Such a
@@ -59,6 +61,17 @@ func (d *Driver) want(id event.ID, peer int, tip bool) {
 	d.wants.byID[id] = w
 	d.wants.list = append(d.wants.list, w)
 	d.wants.due = min(d.wants.due, w.due)
+}
+
+// lossTimeout returns after how many ns an event to or from the peer is presumed lost. It is longer while all members are connected: the
+// event then comes from its creator, and is far more likely late than lost.
+func (d *Driver) lossTimeout(peer int) int64 {
+	for p := range d.peers {
+		if p != d.self && !d.peers[p].connected {
+			return d.peers[peer].delay
+		}
+	}
+	return d.peers[peer].delay + max(lateMargin, 3*d.policy.RoundRobinWait)
 }
 
 // wantAll schedules requests for the missing parents of an event that the peer sent, except for parents that have arrived and are waiting.

@@ -96,17 +96,3 @@ func (d *Driver) updateRoundRobin(creator int) {
 		d.roundRobin.begun = d.time
 	}
 }
-
-// lossTimeout returns after how many ns an event to or from the peer is presumed lost. With round robin it is longer while all
-// members are connected, because an event of a process that waits for a processor is more likely late than lost.
-func (d *Driver) lossTimeout(peer int) int64 {
-	if d.policy.RoundRobinWait == 0 {
-		return d.peers[peer].delay
-	}
-	for p := range d.peers {
-		if p != d.self && !d.peers[p].connected {
-			return d.peers[peer].delay
-		}
-	}
-	return max(d.peers[peer].delay, 3*d.policy.RoundRobinWait)
-}

@@ -206,6 +206,7 @@ func TestASmallEventKeepsNoMessage(t *testing.T) {
 func FuzzDecodeMessage(f *testing.F) {
 	f.Add((&Message{Boot: true}).Append(nil))
 	f.Add((&Message{Events: []*Event{sample(f)}, Want: []ID{{1}}, Tips: []Tip{{Creator: 1, Seq: 2}}}).Append(nil))
+	f.Add((&Message{Events: []*Event{sample(f)}, Outlines: true}).Append(nil))
 	f.Add((&Message{Answer: true, Votes: []Vote{{Creator: 2, Round: 64}, {Creator: 255, Round: 1 << 63}}}).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeMessage(b, domain)

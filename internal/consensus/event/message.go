@@ -18,7 +18,9 @@ const (
 	flagBoot byte = 1 << iota
 	flagAnswer
 	flagVotes
-	allFlags = flagBoot | flagAnswer | flagVotes
+	_ // the byte 8 begins the number of an epoch, which may stand before a message
+	flagOutlines
+	allFlags = flagBoot | flagAnswer | flagVotes | flagOutlines
 )
 
 // Tip is the newest event that a node knows on one branch of a creator's chain of events. A creator that never
@@ -34,6 +36,8 @@ type Message struct {
 	// Events are sent unasked, or in answer to a Want. Each event's parents come before it, unless the sender assumes that the receiver has
 	// them.
 	Events []*Event
+	// Outlines means that Events has one event of the sender, which travels as an outline and is incomplete after decoding (outline.go).
+	Outlines bool
 	// Want asks for these events and for their ancestors, except those that the sender has according to Tips.
 	Want []ID
 	// Tips lists the sender's tips, sorted by creator, sequence number and ID. A node that has just started learns its own last event from
@@ -75,6 +79,9 @@ func (m *Message) append(dst []byte, appendEvent func(*Event, []byte) []byte) []
 	if len(m.Votes) > 0 {
 		flags |= flagVotes
 	}
+	if m.Outlines {
+		flags, appendEvent = flags|flagOutlines, (*Event).appendOutline
+	}
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Tips)))
 	for _, t := range m.Tips {
@@ -112,16 +119,20 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	if flags&^allFlags != 0 {
 		d.Fail("unknown message flags")
 	}
-	m := &Message{Boot: flags&flagBoot != 0, Answer: flags&flagAnswer != 0}
+	m := &Message{Boot: flags&flagBoot != 0, Answer: flags&flagAnswer != 0, Outlines: flags&flagOutlines != 0}
+	decode, most := Decode, uint64(MaxMessageEvents)
+	if m.Outlines {
+		decode, most = decodeOutline, 1
+	}
 	for n := d.count(MaxMessageIDs); n > 0 && d.Err == nil; n-- {
 		m.Tips = append(m.Tips, Tip{Creator: d.member(), Seq: d.Uvarint(), ID: d.id()})
 	}
 	for n := d.count(MaxMessageIDs); n > 0 && d.Err == nil; n-- {
 		m.Want = append(m.Want, d.id())
 	}
-	n := d.count(MaxMessageEvents)
+	n := d.count(most)
 	for ; n > 0 && d.Err == nil; n-- {
-		e, rest, err := Decode(d.Rest, domain)
+		e, rest, err := decode(d.Rest, domain)
 		if err != nil {
 			return nil, err
 		}

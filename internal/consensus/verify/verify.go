@@ -34,8 +34,9 @@ func NewVerifier(keys []*ecdsa.PublicKey) *Verifier {
 }
 
 // signed identifies an event together with its signature. The id alone is not enough: a valid signature that was verified
-// before must not make a forged one pass.
+// before must not make a forged one pass. Nor does the id always prove the creator: in an outline, a member can sign any id.
 type signed struct {
+	creator   int
 	id        event.ID
 	signature event.Signature
 }
@@ -79,7 +80,7 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 func (v *Verifier) Known(events []*event.Event, ancient uint64) (known, late int) {
 	for _, e := range events {
 		switch {
-		case v.events.has(signed{e.ID(), e.Signature}):
+		case v.events.has(signed{e.Creator, e.ID(), e.Signature}):
 			known++
 		case e.BirthRound < ancient:
 			late++
@@ -101,7 +102,7 @@ func (v *Verifier) verify(e *event.Event) bool {
 	if e.Creator >= len(v.signers) {
 		return false
 	}
-	s := signed{e.ID(), e.Signature}
+	s := signed{e.Creator, e.ID(), e.Signature}
 	if v.events.has(s) {
 		return true
 	}

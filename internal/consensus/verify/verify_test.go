@@ -120,3 +120,18 @@ func TestTheOldestAreForgotten(t *testing.T) {
 		t.Error("others than the oldest are forgotten")
 	}
 }
+
+// In an outline a member can sign the ID of an event that it has forged in the name of another one.
+func TestASignatureIsRememberedWithItsSigner(t *testing.T) {
+	liar, victim := newKey(t), newKey(t)
+	v := NewVerifier([]*ecdsa.PublicKey{&liar.PublicKey, &victim.PublicKey})
+	forged := signedEvent(t, liar, 1)
+	outline := *forged
+	outline.Creator = 0
+	if len(v.Valid([]*event.Event{&outline})) != 1 {
+		t.Fatal("the liar's own signature is refused")
+	}
+	if len(v.Valid([]*event.Event{forged})) != 0 {
+		t.Error("the forged event passes")
+	}
+}
