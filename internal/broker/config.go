@@ -39,7 +39,7 @@ type State interface {
 	// Stalled reports whether nothing can be ordered because too few nodes are connected, and this node has applied every ordered command. A
 	// node that has just started and does not know yet whether there is a quorum is not stalled.
 	Stalled() bool
-	// Idle reports whether this node has applied all transactions that it knows of, and no other member runs on the same computer.
+	// Idle reports whether this node has applied all transactions that it knows of.
 	Idle() bool
 }
 

@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"errors"
-	"net"
 	"time"
 
 	"github.com/quic-go/quic-go"
@@ -81,21 +80,12 @@ func closedWith(err error, code quic.ApplicationErrorCode) bool {
 	return errors.As(err, &closed) && closed.Remote && closed.ErrorCode == code
 }
 
-// localRTT is the limit on a peer's shortest round trip for it to count as running on the same computer. The address alone is not
-// enough: behind a tunnel, a distant peer has a local address too.
-const localRTT = 2 * time.Millisecond
-
-// Local reports whether the peer is connected and runs on the same computer.
-func (v *View) Local(peer int) bool {
-	p := v.peer(peer)
-	if p == nil {
-		return false
+// Delay returns half of the shortest round trip to a peer, and whether the peer is connected.
+func (v *View) Delay(peer int) (time.Duration, bool) {
+	if p := v.peer(peer); p != nil {
+		if l := p.currentLink(); l != nil {
+			return l.conn.ConnectionStats().MinRTT / 2, true
+		}
 	}
-	l := p.currentLink()
-	if l == nil {
-		return false
-	}
-	here, _ := l.conn.LocalAddr().(*net.UDPAddr)
-	there, _ := l.conn.RemoteAddr().(*net.UDPAddr)
-	return here != nil && there != nil && (there.IP.IsLoopback() || there.IP.Equal(here.IP)) && l.conn.ConnectionStats().MinRTT < localRTT
+	return 0, false
 }

@@ -22,6 +22,7 @@ type loop struct {
 	transport     Transport
 	driver        *driver.Driver
 	timer         *time.Timer
+	verifyTime    time.Duration     // how long this computer takes to verify an event
 	due           int64             // when the timer fires; 0: it is not set
 	newest        uint64            // sequence number of the newest own event
 	ticked        int64             // when the last replica.Tick was submitted
@@ -41,15 +42,15 @@ type loop struct {
 	memory        driver.Memory  // whether this node has lost own events, as of the driver's last published status
 	ready         bool           // the field Ready of the driver's last published status
 
-	inputsRead      int64  // when readInputs last ran
-	checkpointed    int64  // when the last checkpoint was asked for
-	crowdingChecked int64  // when the loop last checked for peers on the same computer (watchCrowding)
-	joined          bool   // a peer connected in this iteration
-	peersChanged    bool   // a peer connected or disconnected since loop.prove last submitted a no-op
-	tooFewActive    bool   // in the last iteration, too few peers reported that they create events
-	lost            bool   // the last log line said that the node is too far behind for gossip to catch it up
-	quorum          bool   // the last log line said that there is a quorum
-	forked          []bool // by slot: it was logged that this member signed two events with one number
+	inputsRead    int64  // when readInputs last ran
+	checkpointed  int64  // when the last checkpoint was asked for
+	delaysChecked int64  // when the loop last checked the delays to the peers
+	joined        bool   // a peer connected in this iteration
+	peersChanged  bool   // a peer connected or disconnected since loop.prove last submitted a no-op
+	tooFewActive  bool   // in the last iteration, too few peers reported that they create events
+	lost          bool   // the last log line said that the node is too far behind for gossip to catch it up
+	quorum        bool   // the last log line said that there is a quorum
+	forked        []bool // by slot: it was logged that this member signed two events with one number
 }
 
 func newLoop(n *Node, t Transport) *loop {
@@ -126,7 +127,7 @@ func (l *loop) readInputs() {
 	l.checkKeyInUse()
 	l.dropPurged()
 	l.updateHold()
-	l.watchCrowding(now)
+	l.watchDelays(now)
 	if l.node.recovery.Founded() {
 		l.driver.Found(now)
 	}
@@ -195,7 +196,9 @@ func (l *loop) receive(peer int, m mail, now int64) {
 	start := l.node.cfg.Now()
 	handed, again := l.driver.Handed(peer)
 	dropped := l.driver.Dropped()
-	l.node.graph.Seen(m.message.Events...)
+	if !m.message.Outlines {
+		l.node.graph.Seen(m.message.Events...)
+	}
 	l.driver.Receive(peer, m.message, now)
 	nowHanded, nowAgain := l.driver.Handed(peer)
 	cost := sentCost*int64(nowHanded-handed) + (resentCost-sentCost)*int64(nowAgain-again)
@@ -209,6 +212,7 @@ func (l *loop) receive(peer int, m mail, now int64) {
 // handleReady carries out the driver's output. Events must be on the disk first: while writing fails, the node does nothing else.
 func (l *loop) handleReady() {
 	r := l.driver.Ready()
+	l.node.graph.Seen(r.Persist...) // those that came as outlines
 	err := l.syncAndVoteEnd()
 	if err == nil {
 		err = l.persist(&r)

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -22,46 +23,54 @@ func (l *loop) calibratePace() error {
 	if err := e.Sign(l.node.cfg.Key); err != nil {
 		return fmt.Errorf("measure signature verification: %w", err)
 	}
-	fastest := time.Hour
+	l.verifyTime = time.Hour
 	for range 8 {
 		start := time.Now()
 		e.Verify(&l.node.cfg.Key.PublicKey)
-		fastest = min(fastest, time.Since(start))
+		l.verifyTime = min(l.verifyTime, time.Since(start))
 	}
 	others := len(l.node.cfg.Keys) - 1
-	l.driver.SetPace(extraShare * int64(fastest) * int64(others) / int64(runtime.GOMAXPROCS(0)))
+	l.driver.SetPace(extraShare * int64(l.verifyTime) * int64(others) / int64(runtime.GOMAXPROCS(0)))
 	return nil
 }
 
 const (
-	// rotationWait is how long a member waits for another member's event when they take turns to make events (rotation), in ns. It is
-	// longer than the operating system usually keeps a process waiting.
-	rotationWait = int64(8 * time.Millisecond)
-	// crowdingEvery is how often the loop checks whether members should make events in rotation, in ns.
-	crowdingEvery = int64(100 * time.Millisecond)
+	// roundRobinWait is how long a member waits for another member's event in round robin, in ns. It is longer than the operating system
+	// usually keeps a process waiting.
+	roundRobinWait = int64(8 * time.Millisecond)
+	// longestCycle bounds the time in which all members make one event each in round robin, and with it the latency that this may add.
+	longestCycle = 2 * time.Millisecond
+	// delaysEvery is how often the loop checks the delays to its peers, in ns.
+	delaysEvery = int64(100 * time.Millisecond)
 )
 
-// locator is a Transport that knows which peers run on the same computer.
-type locator interface{ Local(peer int) bool }
+// delayer is a Transport that measures the delays to the peers.
+type delayer interface {
+	Delay(peer int) (delay time.Duration, connected bool)
+}
 
-// watchCrowding records whether a peer runs on the same computer. If all connected members do, and they outnumber the processors, the
-// driver takes turns with them to make events. That is not done if events are synced to disk, because members can then wait for their disks
-// in parallel.
-func (l *loop) watchCrowding(now int64) {
-	peers, ok := l.transport.(locator)
-	if !ok || now >= l.crowdingChecked && now < l.crowdingChecked+crowdingEvery {
+// watchDelays has the driver make events in round-robin order while that suits the network.
+func (l *loop) watchDelays(now int64) {
+	peers, ok := l.transport.(delayer)
+	if !ok || now >= l.delaysChecked && now < l.delaysChecked+delaysEvery {
 		return
 	}
-	l.crowdingChecked = now
-	local := 0
-	for peer, box := range l.node.peers {
-		if box.connected && peers.Local(peer) {
-			local++
+	l.delaysChecked = now
+	var delays []time.Duration
+	for peer := range l.node.peers {
+		if delay, connected := peers.Delay(peer); connected {
+			delays = append(delays, delay)
 		}
 	}
-	l.node.sharesComputer.Store(local > 0)
 	l.driver.SetRoundRobinWait(0)
-	if local == int(l.node.connected.Load()) && local >= runtime.NumCPU() && !l.node.cfg.Syncs {
-		l.driver.SetRoundRobinWait(rotationWait)
+	if !l.node.cfg.Syncs && suitsRoundRobin(delays, l.verifyTime, runtime.GOMAXPROCS(0)) { // members can wait for their disks in parallel
+		l.driver.SetRoundRobinWait(roundRobinWait)
 	}
+}
+
+// suitsRoundRobin reports whether a node has no more processors than peers, and these together need longer to verify one event of each
+// peer than any event needs to arrive. Round robin saves half of that work but takes more steps, so they must fit into longestCycle.
+func suitsRoundRobin(delays []time.Duration, verifyTime time.Duration, processors int) bool {
+	peers := time.Duration(len(delays))
+	return len(delays) >= processors && slices.Max(delays) < min(verifyTime*peers/time.Duration(processors), longestCycle/(peers+1)-verifyTime)
 }

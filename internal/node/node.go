@@ -108,8 +108,6 @@ type Node struct {
 	lastOwn      atomic.Pointer[event.Event]       // the newest own event
 	diskErr      atomic.Pointer[string]            // why nothing can be written; nil: no problem
 	replayed     atomic.Uint64                     // last index that was replayed
-
-	sharesComputer atomic.Bool // a connected peer runs on the same computer
 }
 
 // New makes a node. It does nothing before Run.

@@ -1,27 +1,33 @@
 package node
 
 import (
+	"slices"
 	"testing"
+	"time"
 
-	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/gossip"
 )
 
-// located is a Transport that tells whether its peers run on the same computer.
-type located struct {
-	deaf
-	local bool
-}
+var _ delayer = (*gossip.View)(nil) // otherwise round robin is never used
 
-func (l located) Local(int) bool { return l.local }
-
-func TestNotIdleBesideAnotherMember(t *testing.T) {
-	for _, local := range []bool{false, true} {
-		n := newTestNode(t, 2, nil)
-		l := newLoop(n, located{local: local})
-		n.driverStatus.Store(&driver.Status{})
-		n.peers[1].connected = true
-		if l.watchCrowding(crowdingEvery); n.Idle() == local {
-			t.Errorf("with a peer on this machine: %v, idle: %v", local, n.Idle())
+func TestRoundRobinGoesByDelayAndCost(t *testing.T) {
+	const micro = time.Microsecond
+	for _, c := range []struct {
+		name       string
+		delays     []time.Duration
+		verify     time.Duration
+		processors int
+		want       bool
+	}{
+		{"a lone node", nil, 80 * micro, 1, false},
+		{"four nodes close together", []time.Duration{30 * micro, 40 * micro, 50 * micro}, 80 * micro, 2, true},
+		{"with more processors than peers", []time.Duration{10 * micro, 10 * micro, 10 * micro}, 80 * micro, 4, false},
+		{"with one peer farther away", []time.Duration{30 * micro, 40 * micro, 250 * micro}, 80 * micro, 2, false},
+		{"seven nodes close together", slices.Repeat([]time.Duration{50 * micro}, 6), 80 * micro, 2, true},
+		{"sixteen slow boards", slices.Repeat([]time.Duration{200 * micro}, 15), 300 * micro, 4, false},
+	} {
+		if got := suitsRoundRobin(c.delays, c.verify, c.processors); got != c.want {
+			t.Errorf("%s: %v", c.name, got)
 		}
 	}
 }

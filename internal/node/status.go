@@ -163,12 +163,11 @@ func (n *Node) Stalled() bool {
 	return p != nil && takesPart(p.State) && !n.Quorum()
 }
 
-// Idle reports whether the node has applied all transactions that it knows of. A node that shares its computer with other members is
-// never idle: they need the same processors, and may have work that this node has not seen yet.
+// Idle reports whether the node has applied all transactions that it knows of.
 func (n *Node) Idle() bool {
 	p := n.driverStatus.Load()
 	_, own := n.pool.Oldest()
-	return p != nil && p.Unordered == 0 && !own && n.backlog.Bytes() == 0 && !n.sharesComputer.Load()
+	return p != nil && p.Unordered == 0 && !own && n.backlog.Bytes() == 0
 }
 
 // takesPart reports whether a node in this state creates events, or will when it has caught up with its peers.

@@ -18,8 +18,7 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// TestHosts is make bench OF=hosts. Every broker process runs in a network namespace with addresses of its own. On loopback the
-// members of a cluster would notice that they share a machine, and make fewer events than they do in production.
+// TestHosts is make bench OF=hosts. Every broker process runs in a network namespace with addresses of its own.
 func TestHosts(t *testing.T) {
 	needFigures(t)
 	limitGenerator(t)
