@@ -601,3 +601,15 @@ func TestAncientForksLeaveFewTips(t *testing.T) {
 		t.Error("the highest tip is gone")
 	}
 }
+
+// A creator's last event is kept for ever, but only one of those with the highest number.
+func TestForksOfALastEventDoNotPileUp(t *testing.T) {
+	w := newWindow(4, &Limits{})
+	for round := range uint64(1000) {
+		w.add(makeEvent(t, event.Event{Creator: 1, Seq: 1, BirthRound: round + 1}), 0)
+		w.expireAncient(round + 2)
+	}
+	if len(w.tips[1]) != 1 || len(w.byID) != 1 {
+		t.Errorf("%d tips and %d events are kept", len(w.tips[1]), len(w.byID))
+	}
+}

@@ -209,12 +209,12 @@ func (w *window) forked() int {
 	return n
 }
 
-// addTip makes v a tip (the last event of a branch). v replaces its self-parent, and any earlier event kept only as the creator's last.
+// addTip makes v a tip (the last event of a branch). v replaces its self-parent, and an event kept only as the last, unless that is later.
 func (w *window) addTip(v *vertex) {
 	creator := v.event.Creator
 	kept := w.tips[creator][:0]
 	for _, t := range w.tips[creator] {
-		if t.last && t.event.Seq < v.event.Seq {
+		if t.last && t.event.Seq <= v.event.Seq {
 			w.forget(t)
 		} else if t != v.selfParent {
 			kept = append(kept, t)
