@@ -150,7 +150,7 @@ func (d *Driver) start() {
 	c.own = d.lastOwn()
 	d.boot = boot{active: true, due: never}
 	if c.own != nil {
-		c.seq = c.own.event.Seq
+		c.seq, c.ownEvent = c.own.event.Seq, c.own.event
 		for _, p := range c.own.parents {
 			if !p.gone && p.event.Creator != d.self {
 				c.seen[p.event.Creator] = p

@@ -14,6 +14,7 @@ const maxCreations = 16
 // creator is the state needed for creating this node's events ("own events"). A witness is a member's first event in a round.
 type creator struct {
 	own           *vertex         // the last own event, nil if none
+	ownEvent      *event.Event    // its event, which is needed even if a fork has pushed the vertex out of the window
 	seq           uint64          // sequence number of the last own event, 0 if none
 	first         uint64          // sequence number of the first own event since the start
 	last          int64           // when the last own event was created, in the driver's own time
@@ -205,7 +206,7 @@ func (d *Driver) gapTimeout() int64 { return min(25*d.creator.interval, stallTim
 func (d *Driver) preview(others []*vertex) consensus.Preview {
 	parents := make([]event.ID, 0, usualMembers)
 	if d.creator.own != nil {
-		parents = append(parents, d.creator.own.event.ID())
+		parents = append(parents, d.creator.ownEvent.ID())
 	}
 	for _, o := range others {
 		parents = append(parents, o.event.ID())
@@ -238,7 +239,7 @@ func (d *Driver) makeEvent(p plan) bool {
 		c.echoRound = max(c.echoRound, p.preview.Round)
 	}
 	c.unseen, c.unseenMatters = members{}, false
-	c.own = d.insert(e)
+	c.own, c.ownEvent = d.insert(e), e
 	c.own.mine = true
 	d.push(c.own)
 	return true
@@ -253,9 +254,9 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 	}
 	learned := int64(0) // when the newest parent or transaction arrived, by this node's clock
 	if c.own != nil {
-		e.Parents = append(e.Parents, c.own.event.AsParent())
-		e.Time = c.own.event.Time + 1
-		e.BirthRound = max(e.BirthRound, c.own.event.BirthRound)
+		e.Parents = append(e.Parents, c.ownEvent.AsParent())
+		e.Time = c.ownEvent.Time + 1
+		e.BirthRound = max(e.BirthRound, c.ownEvent.BirthRound)
 	}
 	for _, o := range others {
 		e.Parents = append(e.Parents, o.event.AsParent())

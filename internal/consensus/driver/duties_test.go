@@ -613,3 +613,18 @@ func TestForksOfALastEventDoNotPileUp(t *testing.T) {
 		t.Errorf("%d tips and %d events are kept", len(w.tips[1]), len(w.byID))
 	}
 }
+
+// An event of an earlier run can take the place of the node's last one in the window.
+func TestANodeBuildsOnItsLastEventAfterThatIsForgotten(t *testing.T) {
+	n := startAtWork()
+	n.Submitted(2e9)
+	n.handleReady()
+	n.creator.own.ancient, n.creator.own.last = true, true
+	n.Receive(1, &event.Message{Events: []*event.Event{makeEvent(t, event.Event{Seq: 1, BirthRound: 1})}}, 2e9)
+	n.handleReady()
+	n.load.waiting = 1
+	n.Submitted(3e9)
+	if n.handleReady(); n.made[len(n.made)-1].Seq != 2 || *n.made[len(n.made)-1].SelfParent() != n.made[0].AsParent() {
+		t.Errorf("its last event is %+v", n.made[len(n.made)-1])
+	}
+}
