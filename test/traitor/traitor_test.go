@@ -34,7 +34,10 @@ func TestATraitorHarmsNobody(t *testing.T) {
 			w.expectOrder(t, messages(30))
 			for _, metric := range a.told {
 				for _, node := range honest {
-					kit.Await(t, metric, func() bool { return c.Metrics(node).Of(metric, self) > 0 })
+					kit.Await(t, metric, func() bool {
+						w.expectOrder(t, 1) // some attacks need events, and the traitor may have connected after the last one
+						return c.Metrics(node).Of(metric, self) > 0
+					})
 				}
 			}
 			w.expectOrder(t, messages(60))
