@@ -28,13 +28,30 @@ type line struct {
 	conn net.Conn
 }
 
-// readAlarms subscribes to a quiet topic.
-func readAlarms(t *testing.T, n *cluster.Node, o client.Options, from string) *line {
+// newLine subscribes to a quiet topic.
+func newLine(t *testing.T, n *cluster.Node, o client.Options, from string) *line {
 	l := &line{t: t, addr: n.MQTT}
 	l.Subscriber = client.NewSubscriber(client.Link{Dial: l.dial, Options: o},
 		client.Feed{Filters: []mqtt.Subscription{{Filter: "alarm/#", QoS: 1}}, From: from})
 	t.Cleanup(l.Close)
+	return l
+}
+
+// readAlarms returns a line that has had its first progress message.
+func readAlarms(t *testing.T, n *cluster.Node, o client.Options, from string) *line {
+	l := newLine(t, n, o, from)
 	l.awaitProgress(1)
+	return l
+}
+
+// readNewAlarms is like readAlarms from the present time. No progress is reported before the stream has reached that time, and the
+// subscriber's own CONNECT may be ordered at a slightly earlier one, so the stream is kept growing.
+func readNewAlarms(t *testing.T, n *cluster.Node) *line {
+	l := newLine(t, n, client.Options{}, time.Now().Format(time.RFC3339Nano))
+	kit.Await(t, "a progress message", func() bool {
+		publish(t, n, "camera", "")
+		return l.told.Load() > 0 || l.Err() != nil
+	})
 	return l
 }
 
@@ -145,7 +162,7 @@ func TestQuietReadersResume(t *testing.T) {
 		readAlarms(t, n, client.Options{}, "0"),
 		readAlarms(t, n, client.Options{}, time.Now().Add(-time.Hour).Format(time.RFC3339Nano)),
 		readAlarms(t, n, client.Options{}, fmt.Sprint(lastIndex(t, c)+1)),
-		readAlarms(t, n, client.Options{}, time.Now().Format(time.RFC3339Nano)),
+		readNewAlarms(t, n),
 	}
 	all[0].expect("alarm/old")
 	all[1].expect("alarm/old")
@@ -181,7 +198,7 @@ func TestProgressHidesNoGap(t *testing.T) {
 	t.Parallel()
 	c := start(t, cluster.Config{Nodes: 1}, "--keep-stream", "1MiB")
 	n := c.Nodes[0]
-	all := []*line{readAlarms(t, n, client.Options{}, "0"), readAlarms(t, n, client.Options{}, time.Now().Format(time.RFC3339Nano))}
+	all := []*line{readAlarms(t, n, client.Options{}, "0"), readNewAlarms(t, n)}
 	for _, l := range all {
 		l.move("")
 	}

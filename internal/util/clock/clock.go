@@ -88,7 +88,7 @@ type Clock struct {
 // New returns a clock that starts at the system's time, or at the time derived from the clock file if the two differ much.
 func New(cfg Config) *Clock {
 	cfg.defaults()
-	now := cfg.ReadMachine()
+	now, steady := cfg.ReadMachine(), cfg.Steady() // together, or the clock would stay behind by the time that it takes to read the file
 	start := now.Wall
 	if due, ok := cfg.timeFromFile(now); ok && far(now.Wall-due) {
 		start = due
@@ -96,7 +96,7 @@ func New(cfg Config) *Clock {
 			rounded("ahead_by", now.Wall-due), zap.Time("time", time.Unix(due/1e9, 0).UTC()))
 	}
 	c := &Clock{
-		cfg: cfg, base: start - cfg.Steady(), dirty: pace.NewSignal(), anchor: anchor{now.Boot, now.Uptime, start},
+		cfg: cfg, base: start - steady, dirty: pace.NewSignal(), anchor: anchor{now.Boot, now.Uptime, start},
 	}
 	c.offset = c.systemOffset(now)
 	return c

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/foxmq/foxmq/test/kit"
@@ -282,4 +283,22 @@ func TestThisMachine(t *testing.T) {
 	if far(next.Time() - c.Time()) {
 		t.Errorf("the next run begins at %d, this one is at %d", next.Time(), c.Time())
 	}
+}
+
+func TestSlowStartDoesNotPutTheClockBehind(t *testing.T) {
+	m := newMachine(t)
+	if err := os.WriteFile((&Config{Dir: m.dir}).path(), []byte("damaged"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	core, logs := observer.New(zap.DebugLevel)
+	m.logs = logs
+	slow := zap.Hooks(func(zapcore.Entry) error { // the line about the file is logged while New reads it
+		m.passed += time.Second
+		return nil
+	})
+	c := New(Config{Dir: m.dir, Logger: zap.New(core, slow), ReadMachine: m.look, Steady: func() int64 { return int64(m.passed) }})
+	if m.passed == 0 {
+		t.Fatal("no time has passed")
+	}
+	m.expect(t, c, 0)
 }
