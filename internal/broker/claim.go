@@ -233,7 +233,7 @@ func (c *client) closure() *replica.Closure {
 	if all == nil {
 		return nil
 	}
-	report := &replica.Closure{ByClient: all.byClient}
+	report := &replica.Closure{ByClient: all.byClient, Held: int(all.held.Load())}
 	o := &c.outbox
 	o.mu.Lock()
 	defer o.mu.Unlock()

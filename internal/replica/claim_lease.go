@@ -32,6 +32,7 @@ type Lease struct {
 type Closure struct {
 	ByClient bool          // the client has ended the connection, so it knows that it holds nothing
 	Silence  time.Duration // the client has been sent nothing for at least this long; at most MaxLease
+	Held     int           // how many names it held; not encoded, since only the node that submits the command needs it
 }
 
 // Before implements container.Item.

@@ -155,6 +155,7 @@ func (s *Source) awaitByte() error {
 	s.Turn.End()
 	n, err := s.readFirst()
 	s.TakeTurn()
+	s.Turn.Spend(readWork) // also at the end of input, or a crowd that leaves would get every turn for free
 	s.parked.Store(false)
 	if n == 0 && err != nil {
 		return err

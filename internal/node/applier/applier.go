@@ -82,6 +82,7 @@ type Applier struct {
 	time    int64             // consensus time of that round's last transaction, or of its last event if that has no transactions
 	changes map[string][]byte // the records that changed since the last checkpoint
 	changed int               // memory that changes takes, in bytes
+	lasting int               // lastingRecords at the last Collect
 
 	results []replica.Result              // the current batch; elements beyond its length keep their Effects' memory for reuse
 	loans   [batchResults]replica.Publish // memory that the state machine uses for the batch's messages
@@ -170,6 +171,7 @@ func (a *Applier) flush() {
 		a.cfg.Consumer.Applied(a.results)
 		a.cfg.Progress.Update(a.machine)
 		a.release()
+		a.collectIfMany()
 	}
 	a.cfg.Backlog.Done(a.done) // after Pool.Complete, so that an empty backlog means that the pool knows of all applied transactions
 	a.done = 0

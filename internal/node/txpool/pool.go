@@ -60,6 +60,7 @@ type transaction struct {
 	split   bool          // it is sent in pieces
 	piece   uint8         // the number of this piece
 	cost    int32         // the bytes that it has taken from Pool.room
+	work    int32         // how many more bytes it counts in the window, because it takes long to apply
 	since   time.Duration // when it was submitted
 	flown   time.Duration // when it was first put into an event
 }
@@ -175,7 +176,7 @@ func (p *Pool) launch(t *transaction, now time.Duration) {
 	if t.large() {
 		p.bulk.take(t.size(), now)
 	} else {
-		p.window.take(int(t.cost))
+		p.window.take(int(t.cost + t.work))
 	}
 }
 
@@ -215,7 +216,7 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		if t.large() {
 			p.bulk.give(t.size(), t.flown, now)
 		} else {
-			p.window.give(int(t.cost))
+			p.window.give(int(t.cost + t.work))
 		}
 		if t.cost > 0 { // of a split command, only the last piece has a cost
 			waits.Observe(now - t.since)

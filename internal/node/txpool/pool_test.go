@@ -394,3 +394,23 @@ func TestTheLeastPoolTakesTheLongestPacket(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestManyClaimsFillTheWindow: others need not wait behind more than one End that releases many claims.
+func TestManyClaimsFillTheWindow(t *testing.T) {
+	p := testPool(1 << 20)
+	end := &replica.End{Closure: &replica.Closure{Held: firstWindow / transactionOverhead}}
+	for range 2 {
+		if err := p.TrySubmit(fair.Key{}, end, replica.Token{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for number := range uint64(2) {
+		if p.Fill(nil, boot, 1<<20); p.flying.Len() != 1 {
+			t.Fatalf("%d are in flight", p.flying.Len())
+		}
+		complete(p, number)
+	}
+	if p.window.used != 0 {
+		t.Errorf("%d bytes are still counted", p.window.used)
+	}
+}

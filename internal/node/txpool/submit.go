@@ -41,8 +41,16 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 		return err
 	}
 	_, connect := cmd.(*replica.Connect)
-	p.add(from, &transaction{command: b.keep(from, b.scratch), token: token, connect: connect, cost: int32(cost), since: since})
+	p.add(from, &transaction{command: b.keep(from, b.scratch), token: token, connect: connect, cost: int32(cost), work: work(cmd), since: since})
 	return nil
+}
+
+// work returns a command's transaction.work. Releasing a claim takes about as long as applying a small transaction.
+func work(cmd replica.Command) int32 {
+	if end, ok := cmd.(*replica.End); ok && end.Closure != nil {
+		return int32(end.Closure.Held) * transactionOverhead
+	}
+	return 0
 }
 
 // submitLarge adds a publish of at most size bytes. It reserves the bytes in the pool before it encodes the publish, so that a publish that
