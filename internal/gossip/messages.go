@@ -90,11 +90,14 @@ func (p *peer) end(l *link) {
 // receive reads messages and passes them to the handler, until an error occurs.
 func (p *peer) receive(l *link) error {
 	r := bufio.NewReaderSize(l.stream, readBuffer)
+	losses := lossWatch{peer: p, conn: l.conn}
+	defer losses.stop()
 	for {
 		frame, err := readFrame(r, event.MaxMessage)
 		if err != nil {
 			return err
 		}
+		losses.check()
 		epoch, message, err := cutEpoch(frame)
 		if err != nil {
 			return err

@@ -74,7 +74,8 @@ type Transport struct {
 
 	turnedAway, reserved, strangers atomic.Uint64 // counters for Stats
 
-	quic *quic.Transport // set by Run
+	quic  *quic.Transport // set by Run
+	lossy sync.Map        // the keys are the netip.AddrPort of each link whose datagrams are sent twice
 
 	mu   sync.Mutex
 	last *outgoing // the message of the last Send; guarded by mu
@@ -126,7 +127,7 @@ func (t *Transport) Run(ctx context.Context) error {
 		return fmt.Errorf("derive reset key: %w", err)
 	}
 	t.quic = &quic.Transport{
-		Conn:                socket.Offload(conn),
+		Conn:                socket.Offload(conn, t.sendsTwice),
 		StatelessResetKey:   (*quic.StatelessResetKey)(resetKey),
 		ConnContext:         t.admit,
 		VerifySourceAddress: func(net.Addr) bool { return t.entrance.crowded(time.Now()) },

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,7 @@ func TestHosts(t *testing.T) {
 	limitGenerator(t)
 	lan := newLAN(t)
 	targets := []target{lan.foxmq("one", "one node", 1), lan.foxmq("four", "four nodes", 4), lan.foxmq("seven", "seven nodes", 7)}
+	targets = slices.Concat(targets, lan.others("one", 1), lan.others("four", 4))
 	setup := fmt.Sprintf("medians of %d × %v", *rounds, *duration)
 	if mosquittoPath() != "" {
 		targets, setup = append(targets, lan.mosquitto()), setup+"; Mosquitto "+mosquittoVersion()
@@ -204,9 +206,22 @@ func (l *lan) hosts(t *testing.T, program string, size int, between link) (hosts
 
 // foxmq is a cluster whose nodes each have a host. Its settings are the defaults, except for the flags.
 func (l *lan) foxmq(name, title string, size int, flags ...string) target {
+	return l.foxmqAt(*program, name, title, size, flags...)
+}
+
+// others has a cluster for each program of the flag -other, named like the program's file and then the suffix.
+func (l *lan) others(suffix string, size int) (targets []target) {
+	for _, path := range filepath.SplitList(*other) {
+		name := filepath.Base(path) + "-" + suffix
+		targets = append(targets, l.foxmqAt(path, name, name, size))
+	}
+	return targets
+}
+
+func (l *lan) foxmqAt(program, name, title string, size int, flags ...string) target {
 	const token = "the-token-of-a-benchmark"
 	return target{name, title, "log on disk, `flush`", func(t *testing.T, between link) (b broker) {
-		dir, path := t.TempDir(), *program
+		dir, path := t.TempDir(), program
 		if path == "" {
 			path = cluster.Binary(t)
 		}

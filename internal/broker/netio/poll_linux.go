@@ -1,10 +1,6 @@
 package netio
 
-import (
-	"syscall"
-
-	"github.com/foxmq/foxmq/internal/util/socket"
-)
+import "syscall"
 
 // poll tells which sockets are readable.
 type poll struct{ fd int } // -1 if epoll is not available
@@ -38,7 +34,7 @@ func (p poll) ready(fds []int) (n int) {
 		return 0
 	}
 	events := make([]syscall.EpollEvent, len(fds), fewArrivals+2)
-	n, _ = socket.Poll(uintptr(p.fd), events)
+	n, _ = syscall.EpollWait(p.fd, events, 0)
 	for i := range max(n, 0) {
 		fds[i] = int(events[i].Fd)
 	}

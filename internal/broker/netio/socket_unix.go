@@ -7,8 +7,6 @@ import (
 	"io"
 	"os"
 	"syscall"
-
-	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // canReadNow says whether readNow works.
@@ -27,7 +25,7 @@ func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
 // readNow reads from a non-blocking socket. It returns at least one byte, or errNothingYet, or another error.
 func readNow(fd uintptr, p []byte) (int, error) {
 	for {
-		n, err := socket.Read(fd, p)
+		n, err := syscall.Read(int(fd), p)
 		switch {
 		case n > 0:
 			return n, nil
@@ -43,6 +41,6 @@ func readNow(fd uintptr, p []byte) (int, error) {
 
 // writeNow writes as much as a socket accepts without blocking, and ignores errors.
 func writeNow(fd uintptr, p []byte) int {
-	n, _ := socket.Write(fd, p)
+	n, _ := syscall.Write(int(fd), p)
 	return max(n, 0)
 }

@@ -87,6 +87,26 @@ func TestTableAgreesOnRandomSignatures(t *testing.T) {
 	}
 }
 
+// FuzzTable signs with the given key and nonce, and then flips the given bits of the signature.
+func FuzzTable(f *testing.F) {
+	f.Add([]byte{1}, []byte{1}, []byte{}, []byte{}, uint8(0))
+	f.Add(bytesOf(plus(order, -1)), bytesOf(halfOrder), bytesOf(order), []byte{1}, uint8(maxWidth-1))
+	f.Fuzz(func(t *testing.T, key, nonce, message, flips []byte, width uint8) {
+		number := func(b []byte) *big.Int { return new(big.Int).SetBytes(b[:min(len(b), 32)]) }
+		d, k, hash := reduced(number(key)), reduced(number(nonce)), number(message)
+		if d.Sign() == 0 || k.Sign() == 0 {
+			return
+		}
+		p, r := newPair(t, timesG(d), 1+int(width)%maxWidth), reduced(xOf(timesG(k)))
+		s := over(new(big.Int).Add(hash, times(r, d)), k)
+		if s.Sign() != 0 {
+			p.valid(hash, r, s)
+		}
+		p.accepts(hash, r, new(big.Int).Xor(s, number(flips)))
+		p.accepts(hash, new(big.Int).Xor(r, number(flips)), s)
+	})
+}
+
 // A member can choose its key so that any hash, r and s are a signature: Q = (sR − hash×G) / r.
 func TestTableAgreesOnEdgeValues(t *testing.T) {
 	zero, one, last := big.NewInt(0), big.NewInt(1), plus(power(256), -1)

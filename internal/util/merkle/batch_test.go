@@ -1,9 +1,12 @@
 package merkle
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 )
 
@@ -56,4 +59,20 @@ func BenchmarkSum(b *testing.B) {
 			}
 		})
 	}
+}
+
+func FuzzBatch(f *testing.F) {
+	f.Add([]byte("one,two,a longer one,"))
+	f.Add(bytes.Repeat([]byte(strings.Repeat("x", 56)+","), 5))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var b Batch
+		var want []Hash
+		for message := range bytes.SplitSeq(data, []byte(",")) {
+			want, b.Buffer = append(want, sha256.Sum256(message)), append(b.Buffer, message...)
+			b.End()
+		}
+		if got := b.Sum(nil); !slices.Equal(got, want) {
+			t.Errorf("got %x, want %x", got, want)
+		}
+	})
 }

@@ -2,38 +2,32 @@ package socket
 
 import (
 	"encoding/binary"
-	"errors"
 	"net"
-	"os"
-	"syscall"
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
 )
 
 const (
+	batchSize  = 8        // the most reads of one system call
 	maxRead    = 64 << 10 // the most bytes that the kernel joins into one read
 	maxControl = 256      // bytes of control messages
 )
 
 // Offload turns on generic receive offload (UDP_GRO), with which the kernel joins consecutive datagrams of a sender. The result must
-// be read only by ReadBatch, as quic-go does. A socket without support for it is returned unchanged.
-func Offload(conn net.PacketConn) net.PacketConn {
+// be read only by ReadBatch, as quic-go does. It sends each datagram twice if the function says so for its address. Anything but a UDP
+// socket is returned unchanged.
+func Offload(conn net.PacketConn, twice func(*net.UDPAddr) bool) net.PacketConn {
 	socket, ok := conn.(*net.UDPConn)
 	if !ok {
 		return conn
 	}
-	raw, err := socket.SyscallConn()
-	if err != nil {
-		return conn
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 1) }) // an old kernel joins nothing
 	}
-	if raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_UDP, unix.UDP_GRO, 1) }) != nil || err != nil {
-		return conn
-	}
-	o := &offloaded{UDPConn: socket, raw: raw}
-	o.receive = o.tryReceive
+	o := &offloaded{UDPConn: socket, batches: ipv4.NewPacketConn(socket), twice: twice}
 	for i := range o.reads {
-		o.reads[i] = datagram{Data: make([]byte, maxRead), Control: make([]byte, maxControl)}
+		o.reads[i] = ipv4.Message{Buffers: [][]byte{make([]byte, maxRead)}, OOB: make([]byte, maxControl)}
 	}
 	return o
 }
@@ -41,57 +35,40 @@ func Offload(conn net.PacketConn) net.PacketConn {
 // offloaded is a socket that splits the datagrams that the kernel has joined. Only one goroutine may read it.
 type offloaded struct {
 	*net.UDPConn
-	raw     syscall.RawConn
-	receive func(fd uintptr) bool // the method tryReceive, stored here so that a read does not allocate a closure
-	err     error                 // result of the last tryReceive
-	reads   [batchSize]datagram
-	sender  *net.UDPAddr // sender of left[0]
-	left    []datagram   // the reads that have not been returned in full
-	offset  int          // offset of the next datagram in left[0]
+	batches *ipv4.PacketConn // reads IPv6 too
+	twice   func(*net.UDPAddr) bool
+	reads   [batchSize]ipv4.Message
+	left    []ipv4.Message // the reads that have not been returned in full
+	offset  int            // offset of the next datagram in left[0]
 }
 
 // ReadBatch implements [ipv4.PacketConn.ReadBatch] for messages of one buffer each.
-func (o *offloaded) ReadBatch(into []ipv4.Message, _ int) (n int, err error) {
+func (o *offloaded) ReadBatch(into []ipv4.Message, flags int) (n int, err error) {
 	if len(o.left) == 0 {
-		if err := o.raw.Read(o.receive); err != nil {
+		read, err := o.batches.ReadBatch(o.reads[:], flags)
+		if err != nil {
 			return 0, err
 		}
-		if o.err != nil {
-			return 0, &net.OpError{Op: "read", Net: "udp", Source: o.LocalAddr(), Err: os.NewSyscallError("recvmmsg", o.err)}
-		}
+		o.left = o.reads[:read]
 	}
 	for ; n < len(into) && len(o.left) > 0; n++ {
 		from, to := &o.left[0], &into[n]
-		if o.offset == 0 {
-			o.sender = net.UDPAddrFromAddrPort(from.Addr)
-		}
-		size, control := segmentSize(from.Control, to.OOB)
-		end := min(o.offset+size, len(from.Data))
-		to.Addr, to.N, to.NN = o.sender, copy(to.Buffers[0], from.Data[o.offset:end]), control
-		if o.offset = end; end == len(from.Data) {
+		size, control := segmentSize(from.OOB[:from.NN], to.OOB)
+		end := min(o.offset+size, from.N)
+		to.Addr, to.N, to.NN = from.Addr, copy(to.Buffers[0], from.Buffers[0][o.offset:end]), control
+		if o.offset = end; end == from.N {
 			o.left, o.offset = o.left[1:], 0
 		}
 	}
 	return n, nil
 }
 
-// tryReceive reads the datagrams that have arrived. It returns false if there are none.
-func (o *offloaded) tryReceive(fd uintptr) bool {
-	n, err := recvmmsg(fd, &o.reads)
-	o.left, o.err = o.reads[:max(n, 0)], err
-	return !errors.Is(err, unix.EAGAIN)
-}
-
-// WriteMsgUDP first tries a cheap raw system call. It falls back to [net.UDPConn.WriteMsgUDP] to wait or to report an error.
+// WriteMsgUDP implements [net.UDPConn.WriteMsgUDP], with which quic-go sends the packets of its connections.
 func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, controlN int, err error) {
-	sent := false
-	send := func(fd uintptr) {
-		sent = sendmsg(fd, datagram{Data: data, Control: control, Addr: to.AddrPort()})
+	if n, controlN, err = o.UDPConn.WriteMsgUDP(data, control, to); err == nil && o.twice(to) {
+		_, _, _ = o.UDPConn.WriteMsgUDP(data, control, to) // the copy may be lost
 	}
-	if o.raw.Control(send) != nil || !sent {
-		return o.UDPConn.WriteMsgUDP(data, control, to)
-	}
-	return len(data), len(control), nil
+	return n, controlN, err
 }
 
 // segmentSize returns the size of the datagrams that were joined; only the last one may be shorter. It copies the remaining control

@@ -30,10 +30,7 @@ func socketWith(t *testing.T, level, option, value int) *net.UDPConn {
 func TestOffloadSplitsWhatWasJoined(t *testing.T) {
 	const segment = 1200
 	from := socketWith(t, unix.IPPROTO_UDP, unix.UDP_SEGMENT, segment)
-	to, ok := Offload(socketWith(t, unix.IPPROTO_IP, unix.IP_RECVTOS, 1)).(*offloaded)
-	if !ok {
-		t.Skip("the kernel lacks UDP_GRO")
-	}
+	to := Offload(socketWith(t, unix.IPPROTO_IP, unix.IP_RECVTOS, 1), nil).(*offloaded)
 	var want [][]byte
 	random := rand.NewChaCha8([32]byte{})
 	for _, size := range []int{1, 20*segment + 7, 0, segment, 2 * segment, 30} {
@@ -65,5 +62,35 @@ func TestOffloadSplitsWhatWasJoined(t *testing.T) {
 			}
 		}
 		want = want[n:]
+	}
+}
+
+func TestDatagramsKeepTheirSenderAndSomeGoTwice(t *testing.T) {
+	for _, c := range []struct{ bound, to string }{{"127.0.0.1", "127.0.0.1"}, {"::1", "::1"}, {"::", "127.0.0.1"}} {
+		t.Run(c.bound, func(t *testing.T) {
+			conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.ParseIP(c.bound)})
+			if err != nil {
+				t.Skip("no such address here:", err)
+			}
+			defer conn.Close()
+			conn.SetDeadline(time.Now().Add(time.Minute))
+			self, lossy := &net.UDPAddr{IP: net.ParseIP(c.to), Port: conn.LocalAddr().(*net.UDPAddr).Port}, false
+			o := Offload(conn, func(to *net.UDPAddr) bool { return lossy && to == self }).(*offloaded)
+			for _, text := range []string{"a", "twice", "end"} {
+				lossy = text == "twice"
+				if n, _, err := o.WriteMsgUDP([]byte(text), nil, self); err != nil || n != len(text) {
+					t.Fatal(n, err)
+				}
+			}
+			into := []ipv4.Message{{Buffers: [][]byte{make([]byte, 16)}}}
+			for _, want := range []string{"a", "twice", "twice", "end"} {
+				if _, err := o.ReadBatch(into, 0); err != nil {
+					t.Fatal(err)
+				}
+				if m := into[0]; string(m.Buffers[0][:m.N]) != want || m.Addr.String() != self.String() {
+					t.Errorf("got %q from %v, want %q from %v", m.Buffers[0][:m.N], m.Addr, want, self)
+				}
+			}
+		})
 	}
 }

@@ -5,4 +5,4 @@ package socket
 import "net"
 
 // Offload returns the socket unchanged: only Linux has generic receive offload.
-func Offload(conn net.PacketConn) net.PacketConn { return conn }
+func Offload(conn net.PacketConn, _ func(*net.UDPAddr) bool) net.PacketConn { return conn }
