@@ -43,6 +43,7 @@ func (p *peer) useLink() {
 	p.notices.connected.info(p.log(), "peer connected", zap.Stringer("remote_addr", l.conn.RemoteAddr()),
 		zap.Bool("dialled", l.dialler == 0))
 	p.announce()
+	defer p.watchLosses(l)()
 
 	var others sync.WaitGroup
 	others.Go(func() { p.send(l, q) })
@@ -90,14 +91,11 @@ func (p *peer) end(l *link) {
 // receive reads messages and passes them to the handler, until an error occurs.
 func (p *peer) receive(l *link) error {
 	r := bufio.NewReaderSize(l.stream, readBuffer)
-	losses := lossWatch{peer: p, conn: l.conn}
-	defer losses.stop()
 	for {
 		frame, err := readFrame(r, event.MaxMessage)
 		if err != nil {
 			return err
 		}
-		losses.check()
 		epoch, message, err := cutEpoch(frame)
 		if err != nil {
 			return err

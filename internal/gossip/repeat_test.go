@@ -9,7 +9,7 @@ import (
 )
 
 func TestRepeatsWhereItHelps(t *testing.T) {
-	const packets, rtt = 1_000_000, 10 * time.Millisecond
+	const packets, size, rtt = 1_000_000, 1000, 10 * time.Millisecond
 	type path struct {
 		loss float64 // the chance that a burst of packets is lost
 		rtt  time.Duration
@@ -17,11 +17,11 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		once, twice path
-		burst       uint64
+		burst       int     // packets that are lost in a row
 		least, most float64 // share of the packets that are repeated
 	}{
 		{"no loss", path{0, rtt}, path{0, rtt}, 1, 0, 0},
-		{"rare overflows of a buffer", path{1e-5, rtt}, path{0, rtt}, 100, 0, 0},
+		{"rare overflows of a buffer", path{1e-5, rtt}, path{0, rtt}, 10, 0, 0},
 		{"1 % at random", path{0.01, rtt}, path{0.0001, 3 * rtt}, 1, 0.9, 0.995},
 		{"5 % at random", path{0.05, rtt}, path{0.0025, 3 * rtt}, 1, 0.7, 0.999},
 		{"a full link with a short queue", path{0.01, rtt}, path{0.04, rtt}, 1, 0, 0.05},
@@ -29,12 +29,17 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 		{"a long queue already", path{0.01, 10 * rtt}, path{0, rtt}, 1, 0, 0},
 	} {
 		var r repeater
-		random, s, now, repeated := rand.New(rand.NewPCG(1, 2)), quic.ConnectionStats{MinRTT: rtt}, c.once, 0.0
+		random, s, now, repeated := rand.New(rand.NewPCG(1, 2)), quic.ConnectionStats{MinRTT: rtt, CongestionWindow: 12 * size}, c.once, 0.0
+		losing := 0
 		for s.PacketsSent = range uint64(packets) {
 			if s.SmoothedRTT = now.rtt; random.Float64() < now.loss {
-				s.PacketsLost += c.burst
+				losing = c.burst
 			}
-			if now = c.once; r.update(s) {
+			if s.BytesSent += size; losing > 0 {
+				s.BytesLost, losing = s.BytesLost+size, losing-1
+			}
+			r.update(s)
+			if now = c.once; r.on {
 				now, repeated = c.twice, repeated+1.0/packets
 			}
 		}

@@ -11,7 +11,7 @@ type counters struct {
 	dropped, overflows, malformedIn, breaches, crowdings atomic.Uint64
 	doubles                                              atomic.Uint64
 	requestsServed, requestsRefused, requestsDelayed     atomic.Uint64
-	bytesServed                                          atomic.Uint64
+	bytesServed, bytesRepeated                           atomic.Uint64
 }
 
 // Stats describes incoming connections. The counts are since the start.
@@ -53,6 +53,7 @@ type PeerStatus struct {
 	Connects                uint64 // connections in either direction
 	MessagesIn, MessagesOut uint64
 	BytesIn, BytesOut       uint64 // size of the messages and their frames, without QUIC's overhead
+	BytesRepeated           uint64 // size of the datagrams that were sent twice because the link loses packets
 	Dropped                 uint64 // messages not sent because the queue overflowed or they were too large
 	Overflows               uint64 // times that the queue overflowed
 	Malformed               uint64 // connections closed because of malformed messages
@@ -84,7 +85,7 @@ func (p *peer) status() PeerStatus {
 		Member: p.number(), Addr: p.addr(), For: p.sinceChange(),
 		Connects:   p.connects.Load(),
 		MessagesIn: p.messagesIn.Load(), MessagesOut: p.messagesOut.Load(),
-		BytesIn: p.bytesIn.Load(), BytesOut: p.bytesOut.Load(),
+		BytesIn: p.bytesIn.Load(), BytesOut: p.bytesOut.Load(), BytesRepeated: p.bytesRepeated.Load(),
 		Dropped: p.dropped.Load(), Overflows: p.overflows.Load(), Malformed: p.malformedIn.Load(),
 		Breaches: p.breaches.Load(), Crowdings: p.crowdings.Load(), KeptAway: max(0, p.blockedFor()),
 		Doubles:        p.doubles.Load(),

@@ -74,8 +74,8 @@ type Transport struct {
 
 	turnedAway, reserved, strangers atomic.Uint64 // counters for Stats
 
-	quic  *quic.Transport // set by Run
-	lossy sync.Map        // the keys are the netip.AddrPort of each link whose datagrams are sent twice
+	quic      *quic.Transport // set by Run
+	repeaters sync.Map        // the *repeater of each link, by the peer's netip.AddrPort
 
 	mu   sync.Mutex
 	last *outgoing // the message of the last Send; guarded by mu

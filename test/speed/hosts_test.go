@@ -213,6 +213,9 @@ func (l *lan) foxmq(name, title string, size int, flags ...string) target {
 func (l *lan) others(suffix string, size int) (targets []target) {
 	for _, path := range filepath.SplitList(*other) {
 		name := filepath.Base(path) + "-" + suffix
+		for slices.ContainsFunc(targets, func(b target) bool { return b.name == name }) {
+			name += "+"
+		}
 		targets = append(targets, l.foxmqAt(path, name, name, size))
 	}
 	return targets

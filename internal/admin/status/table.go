@@ -207,6 +207,7 @@ var peerMetrics = []metric{
 	{"MessagesOut", "peer_messages_sent_total", "Messages to the peer."},
 	{"BytesIn", "peer_received_bytes_total", "Bytes received from the peer, without QUIC's overhead."},
 	{"BytesOut", "peer_sent_bytes_total", "Bytes sent to the peer, without QUIC's overhead."},
+	{"BytesRepeated", "peer_repeated_bytes_total", "Bytes of datagrams that were sent a second time because the link loses packets."},
 	{"Dropped", "peer_dropped_messages_total", "Messages not sent: the queue overflowed or they were too large."},
 	{"Overflows", "peer_queue_overflows_total", "Times that the queue to the peer overflowed."},
 	{"Malformed", "peer_malformed_total", "Connections closed because the peer sent malformed data."},

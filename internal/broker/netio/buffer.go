@@ -155,9 +155,9 @@ func (s *Source) awaitByte() error {
 	s.Turn.End()
 	n, err := s.readFirst()
 	s.TakeTurn()
-	s.Turn.Spend(readWork) // also at the end of input, or a crowd that leaves would get every turn for free
 	s.parked.Store(false)
 	if n == 0 && err != nil {
+		s.Turn.Spend(readWork) // or a crowd that leaves would get every turn for free
 		return err
 	}
 	b.hasFirst = n > 0

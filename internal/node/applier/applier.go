@@ -82,7 +82,7 @@ type Applier struct {
 	time    int64             // consensus time of that round's last transaction, or of its last event if that has no transactions
 	changes map[string][]byte // the records that changed since the last checkpoint
 	changed int               // memory that changes takes, in bytes
-	lasting int               // lastingRecords at the last Collect
+	records int               // longLivedRecords at the last Collect
 
 	results []replica.Result              // the current batch; elements beyond its length keep their Effects' memory for reuse
 	loans   [batchResults]replica.Publish // memory that the state machine uses for the batch's messages

@@ -28,7 +28,7 @@ const changeOverhead = 96
 
 // Collect updates the state machine's hash, and adds the records that have changed to the map that Changes returns.
 func (a *Applier) Collect() {
-	a.lasting = lastingRecords(new(a.machine.Counts()))
+	a.records = longLivedRecords(new(a.machine.Counts()))
 	a.machine.Flush(func(key, value []byte) {
 		if a.cfg.Durable {
 			old, known := a.changes[string(key)]
@@ -40,19 +40,20 @@ func (a *Applier) Collect() {
 	})
 }
 
-// manyRecords is how many lasting records may be added or removed before they are collected. That many take a few milliseconds.
+// manyRecords is by how much the number of long-lived records may change before they are collected. That many take a few milliseconds.
 const manyRecords = 1024
 
-// collectIfMany collects between two votes, so that the next vote does not hold up all clients while it hashes a burst of changes.
+// collectIfMany collects between two votes, so that the next vote does not hold up all clients while it hashes many new or deleted records.
 func (a *Applier) collectIfMany() {
-	if grown := lastingRecords(a.cfg.Progress.Counts.Load()) - a.lasting; max(grown, -grown) >= manyRecords {
+	if grown := longLivedRecords(a.cfg.Progress.Counts.Load()) - a.records; max(grown, -grown) >= manyRecords {
 		a.Collect()
 	}
 }
 
-// lastingRecords leaves out queued messages: most of them are gone before the next vote, and so are never hashed.
-func lastingRecords(c *replica.Counts) int {
-	return c.Connections + c.Sessions + c.Subscriptions + c.Retained + c.OnceIDs + c.Timers + c.ClaimsHeld + c.ClaimsWaiting
+// longLivedRecords leaves out queued messages: most of them are gone before the next vote, and then need no hashing at all.
+func longLivedRecords(c *replica.Counts) int {
+	return c.Connections + c.Sessions + c.Subscriptions + c.Retained + c.Entries + c.OnceIDs + c.Timers +
+		c.ClaimsHeld + c.ClaimsWaiting + c.ClaimsVacant
 }
 
 // Position returns the description of the state on which members vote after the round of the consensus snapshot base. Call Collect first,

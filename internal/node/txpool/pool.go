@@ -60,7 +60,7 @@ type transaction struct {
 	split   bool          // it is sent in pieces
 	piece   uint8         // the number of this piece
 	cost    int32         // the bytes that it has taken from Pool.room
-	work    int32         // how many more bytes it counts in the window, because it takes long to apply
+	work    int32         // extra bytes that it counts because it takes long to apply
 	since   time.Duration // when it was submitted
 	flown   time.Duration // when it was first put into an event
 }

@@ -45,7 +45,7 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 	return nil
 }
 
-// work returns a command's transaction.work. Releasing a claim takes about as long as applying a small transaction.
+// work returns the extra bytes that a command counts in the queue and the window. Releasing a claim takes as long as a small transaction.
 func work(cmd replica.Command) int32 {
 	if end, ok := cmd.(*replica.End); ok && end.Closure != nil {
 		return int32(end.Closure.Held) * transactionOverhead
@@ -124,7 +124,7 @@ func (p *Pool) put(from fair.Key, t *transaction) bool {
 	defer p.mu.Unlock()
 	p.bytes += int(t.cost)
 	held := p.bulk.shut() && !p.waits()
-	p.waiting.Push(from, *t, int64(t.cost))
+	p.waiting.Push(from, *t, int64(t.cost+t.work))
 	idle := !p.news || held && p.waits() // a small transaction may overtake a large one that is held back
 	p.news = true
 	return idle

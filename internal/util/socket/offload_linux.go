@@ -15,9 +15,9 @@ const (
 )
 
 // Offload turns on generic receive offload (UDP_GRO), with which the kernel joins consecutive datagrams of a sender. The result must
-// be read only by ReadBatch, as quic-go does. It sends each datagram twice if the function says so for its address. Anything but a UDP
-// socket is returned unchanged.
-func Offload(conn net.PacketConn, twice func(*net.UDPAddr) bool) net.PacketConn {
+// be read only by ReadBatch, as quic-go does. It repeats each write for which twice returns true. Anything but a UDP socket
+// is returned unchanged.
+func Offload(conn net.PacketConn, twice func(to *net.UDPAddr, bytes int) bool) net.PacketConn {
 	socket, ok := conn.(*net.UDPConn)
 	if !ok {
 		return conn
@@ -36,7 +36,7 @@ func Offload(conn net.PacketConn, twice func(*net.UDPAddr) bool) net.PacketConn 
 type offloaded struct {
 	*net.UDPConn
 	batches *ipv4.PacketConn // reads IPv6 too
-	twice   func(*net.UDPAddr) bool
+	twice   func(to *net.UDPAddr, bytes int) bool
 	reads   [batchSize]ipv4.Message
 	left    []ipv4.Message // the reads that have not been returned in full
 	offset  int            // offset of the next datagram in left[0]
@@ -65,7 +65,7 @@ func (o *offloaded) ReadBatch(into []ipv4.Message, flags int) (n int, err error)
 
 // WriteMsgUDP implements [net.UDPConn.WriteMsgUDP], with which quic-go sends the packets of its connections.
 func (o *offloaded) WriteMsgUDP(data, control []byte, to *net.UDPAddr) (n, controlN int, err error) {
-	if n, controlN, err = o.UDPConn.WriteMsgUDP(data, control, to); err == nil && o.twice(to) {
+	if n, controlN, err = o.UDPConn.WriteMsgUDP(data, control, to); err == nil && o.twice(to, n) {
 		_, _, _ = o.UDPConn.WriteMsgUDP(data, control, to) // the copy may be lost
 	}
 	return n, controlN, err

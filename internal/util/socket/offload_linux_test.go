@@ -75,7 +75,7 @@ func TestDatagramsKeepTheirSenderAndSomeGoTwice(t *testing.T) {
 			defer conn.Close()
 			conn.SetDeadline(time.Now().Add(time.Minute))
 			self, lossy := &net.UDPAddr{IP: net.ParseIP(c.to), Port: conn.LocalAddr().(*net.UDPAddr).Port}, false
-			o := Offload(conn, func(to *net.UDPAddr) bool { return lossy && to == self }).(*offloaded)
+			o := Offload(conn, func(to *net.UDPAddr, _ int) bool { return lossy && to == self }).(*offloaded)
 			for _, text := range []string{"a", "twice", "end"} {
 				lossy = text == "twice"
 				if n, _, err := o.WriteMsgUDP([]byte(text), nil, self); err != nil || n != len(text) {

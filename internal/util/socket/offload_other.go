@@ -4,5 +4,5 @@ package socket
 
 import "net"
 
-// Offload returns the socket unchanged: only Linux has generic receive offload.
-func Offload(conn net.PacketConn, _ func(*net.UDPAddr) bool) net.PacketConn { return conn }
+// Offload returns the socket unchanged: only on Linux are datagrams joined or repeated.
+func Offload(conn net.PacketConn, _ func(*net.UDPAddr, int) bool) net.PacketConn { return conn }
