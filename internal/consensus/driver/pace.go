@@ -129,14 +129,16 @@ func (d *Driver) spacing() int64 {
 	if len(d.peers) == 1 && (c.batch < fewTransactions || c.batch >= manyTransactions) && c.err == nil {
 		return 0
 	}
-	if !c.unseenMatters && c.err == nil && !d.cfg.Source.Waiting() {
-		return max(c.minAverage, idleFactor*c.interval, c.pace)
+	interval := c.interval
+	switch {
+	case c.err != nil:
+	case d.cfg.Source.Waiting(): // a busy member's transactions would be overtaken by later ones of members that send at once
+		interval /= 2
+	case !c.unseenMatters: // there are neither transactions nor witnesses to pass on, and an urgent event usually comes first
+		interval += interval / 2
 	}
-	return max(c.minAverage, c.interval, c.pace)
+	return max(c.minAverage, interval, c.pace)
 }
-
-// idleFactor multiplies the interval if there are neither transactions nor witnesses to pass on. An urgent event then usually comes first.
-const idleFactor = 2
 
 // A single-node cluster does not wait after an event with fewer than fewTransactions, because it expects no more soon. Nor
 // does it wait after one with manyTransactions or more, because the signature is then a small part of the cost.
