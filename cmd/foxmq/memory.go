@@ -79,7 +79,7 @@ func limitGarbage(ctx context.Context) {
 	}
 	var watch gcTuner
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
-	for present := 100; pace.Sleep(ctx, gcCheckInterval); {
+	for present := 100; pace.Sleep(ctx, pace.Next(gcCheckInterval)); {
 		metrics.Read(samples)
 		percent, release := watch.check(samples[0].Value.Uint64(), samples[1].Value.Uint64())
 		if percent != present { // set it only when it changes, since SetGCPercent stops the world

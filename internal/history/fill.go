@@ -97,7 +97,7 @@ func (f *Filler) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		gap, above, snapshot := f.store.nextGap()
 		if above == nil {
-			pace.Sleep(ctx, tick)
+			pace.Sleep(ctx, pace.Next(tick))
 		} else if err := f.fill(ctx, gap, snapshot); err != nil && ctx.Err() == nil {
 			f.store.postpone(gap, above, err)
 		}

@@ -90,7 +90,7 @@ const checkEvery = time.Second
 // decides no rounds and so writes no checkpoints. It returns the time until the next check.
 func (c *checkpointer) forceIfNeeded() time.Duration {
 	if disk := c.node.cfg.Disk; disk == nil || !disk.Damaged() && !c.manyChanges.Load() {
-		return checkEvery
+		return pace.Next(checkEvery)
 	}
 	c.node.submitTick()
 	return tickEvery

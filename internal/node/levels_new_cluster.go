@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // A new cluster has no data that an older program might need to read. So its machine level (the version of the state machine) is raised at
@@ -60,5 +62,5 @@ func (v *levels) pause(otherwise time.Duration) time.Duration {
 	if v.rising() {
 		return min(otherwise, newClusterAskEvery)
 	}
-	return otherwise
+	return pace.Next(otherwise)
 }

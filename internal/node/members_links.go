@@ -111,7 +111,7 @@ func (l *links) watchPeer(ctx context.Context, peer int) {
 		if later || !n.member() || n.listIsOld() || n.Level() >= level.Queues {
 			l.ask(ctx, n.transport, peer)
 		}
-		pause = askEvery
+		pause = pace.Next(askEvery)
 		if _, holds := l.of(peer); later && !holds || n.learner() && n.lacksState() || n.listIsOld() || n.ended() {
 			pause = askSoonest
 		}

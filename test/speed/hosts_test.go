@@ -38,6 +38,7 @@ var hostTrials = []trial{
 	steadyTrial("high", 10_000),
 	{name: "pairs", run: load(pairs), rows: []row{{"10 → 10, QoS 1, 256 B", rate, nil}, {"… peak memory of all nodes", memory, nil}}},
 	{name: "fan-out", run: load(fanOut), without: []string{"seven"}, rows: []row{{"1 → 100, QoS 0, 64 B", rate, nil}}},
+	idleTrial(0.15),
 }
 
 var (

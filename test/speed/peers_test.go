@@ -87,6 +87,7 @@ var idleCost = figure{"CPU in 20 s", scaled(1, "%.3f s")}
 func idleTrial(limit float64, without ...string) trial {
 	return trial{name: "idle", run: idle, without: without, once: true, together: true, rows: []row{
 		{"idle, CPU in 20 s", idleCost, []goal{{"four", atMost, limit, ""}}},
+		{"… resident memory of a node", nodeMemory, nil},
 	}}
 }
 
@@ -97,6 +98,7 @@ func idle(_ *testing.T, b broker) (s sample) {
 	time.Sleep(10 * *duration)
 	if before > 0 {
 		s.add(idleCost, 20*(bench.CPUTime(b.PIDs...)-before).Seconds()/time.Since(start).Seconds())
+		s.add(nodeMemory, b.usage().resident/float64(len(b.PIDs)))
 	}
 	return s
 }

@@ -56,7 +56,7 @@ func (m *Monitor) Run(ctx context.Context) {
 				views, _ = m.readQueues() // it fails only when the node stops
 			}
 			m.queues.Store(&views)
-			if !pace.Sleep(ctx, checkInterval*time.Duration(1+len(views)/queuesPerCheck)) {
+			if !pace.Sleep(ctx, pace.Next(checkInterval)+checkInterval*time.Duration(len(views)/queuesPerCheck)) {
 				return
 			}
 		}
@@ -65,7 +65,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		s := m.Status()
 		queues.Store(int64(s.Node.Machine.WorkQueues))
 		m.journal.update(s.Problems, time.Now())
-		if !pace.Sleep(ctx, checkInterval) {
+		if !pace.Sleep(ctx, pace.Next(checkInterval)) {
 			return
 		}
 	}

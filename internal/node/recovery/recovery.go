@@ -135,7 +135,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		return nil
 	}
 	for pause := time.Duration(0); c.news.Wait(ctx, pause); {
-		pause = checkEvery
+		pause = pace.Next(checkEvery)
 		s, concerned, err := c.updateReport(ctx)
 		if err != nil {
 			c.cfg.Logger.Warn("cannot write epoch state to disk; retrying", zap.Error(err))

@@ -63,13 +63,11 @@ func NewWatcher() *Watcher { return &Watcher{pace.NewSignal()} }
 
 // Run calls poll every PollInterval until ctx ends. After a Reload it calls poll at once, with force set.
 func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
-	ticker := time.NewTicker(PollInterval)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(pace.Next(PollInterval)):
 			poll(false)
 		case <-w.reload:
 			poll(true)

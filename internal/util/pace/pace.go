@@ -82,6 +82,13 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
 // Sleep waits for d, or until ctx ends. It returns false if ctx has ended.
 func Sleep(ctx context.Context, d time.Duration) bool { return Signal(nil).Wait(ctx, d) }
 
+// Next returns the time until the next multiple of a period on the clock, or the one after if that is very near. Periodic tasks that
+// wait that long wake an idle process together, and waking costs more than their work.
+func Next(period time.Duration) time.Duration {
+	now := time.Now()
+	return now.Add(period / 16).Truncate(period).Add(period).Sub(now)
+}
+
 // Closed reports whether a channel is closed, without waiting. Nothing may be sent on the channel.
 func Closed(c <-chan struct{}) bool {
 	select {

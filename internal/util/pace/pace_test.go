@@ -54,3 +54,15 @@ func TestSignalsCountAsOne(t *testing.T) {
 		}
 	})
 }
+
+func TestPeriodicTasksWakeTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // its clock begins at midnight
+		start := time.Now()
+		for _, c := range []struct{ at, want time.Duration }{{0, 1000}, {300, 700}, {999, 1001}, {1001, 999}} {
+			time.Sleep(time.Until(start.Add(c.at * time.Millisecond)))
+			if got := Next(time.Second); got != c.want*time.Millisecond {
+				t.Errorf("at %d ms: %v, want %d ms", c.at, got, c.want)
+			}
+		}
+	})
+}
