@@ -54,30 +54,33 @@ type repeater struct {
 	mu             sync.Mutex // guards the following
 	on             bool
 	untilPacket    uint64 // while on, repeating ends at this count of sent packets; otherwise it must not begin earlier
-	firstPacket    uint64 // of the current sample; while on, there is only one sample
+	firstPacket    uint64 // of the current sample, which begins at a loss; while on, of the repeating
 	losses         uint64 // in the current sample
 	packetsPerLoss uint64 // in the sample that turned repeating on
 	bytesLost      uint64 // at the last update; QUIC's count of lost packets would include ECN's marks of congestion
-	windowEnd      uint64 // further losses count when this many bytes have been sent
+	bytesSent      uint64 // at the last loss that was counted
 }
 
 // update takes the connection's current statistics.
 func (r *repeater) update(s quic.ConnectionStats) {
-	if s.BytesLost > r.bytesLost && s.BytesSent >= r.windowEnd {
-		r.losses, r.windowEnd = r.losses+1, s.BytesSent+s.CongestionWindow
+	if !r.on && r.losses == 0 {
+		r.firstPacket = s.PacketsSent
+	}
+	if s.BytesLost > r.bytesLost && s.BytesSent-r.bytesSent >= s.CongestionWindow {
+		r.losses, r.bytesSent = r.losses+1, s.BytesSent
 	}
 	r.bytesLost = s.BytesLost
 	sent, sampled := s.PacketsSent, s.PacketsSent-r.firstPacket
-	lossy, perLoss, queueing := r.losses >= sampleLosses, sampled/max(r.losses, 1), s.SmoothedRTT > 2*s.MinRTT+queueDelay
+	lossy, queueing := r.losses >= sampleLosses, s.SmoothedRTT > 2*s.MinRTT+queueDelay
 	switch {
-	case r.on && (queueing || lossy && perLoss < 2*r.packetsPerLoss): // congestion, which copies make worse
+	case r.on && (queueing || lossy && sampled/r.losses < 2*r.packetsPerLoss): // congestion, which copies make worse
 		r.on, r.untilPacket = false, sent+repeatPackets
 	case r.on && sent >= r.untilPacket:
 		r.on = false
 	case r.on || sampled <= samplePackets && !lossy: // the sample goes on
 		return
 	case sampled <= samplePackets && !queueing && sent >= r.untilPacket:
-		r.on, r.untilPacket, r.packetsPerLoss = true, sent+repeatPackets, perLoss
+		r.on, r.untilPacket, r.packetsPerLoss = true, sent+repeatPackets, sampled/(sampleLosses-1)
 	}
 	r.firstPacket, r.losses = sent, 0
 }

@@ -48,3 +48,18 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 		}
 	}
 }
+
+// TestRepeatsWhenLossBegins: the clean time before the losses must not make the copies look useless.
+func TestRepeatsWhenLossBegins(t *testing.T) {
+	const clean = samplePackets - 100
+	var r repeater
+	s := quic.ConnectionStats{CongestionWindow: 10}
+	for s.PacketsSent = range uint64(repeatPackets) {
+		if s.BytesSent++; s.PacketsSent >= clean && (!r.on && s.PacketsSent%20 == 0 || s.PacketsSent%400 == 0) {
+			s.BytesLost++
+		}
+		if r.update(s); r.on != (s.PacketsSent >= clean+40) {
+			t.Fatalf("at packet %d repeating is %v", s.PacketsSent, r.on)
+		}
+	}
+}

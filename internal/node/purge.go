@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -52,7 +53,7 @@ type purger struct {
 // step advances the purge, and returns the time until the next step.
 func (p *purger) step(ctx context.Context) time.Duration {
 	if p.erasure == 0 && !p.begin() {
-		return checkEvery
+		return pace.Next(checkEvery)
 	}
 	n := p.node
 	err := p.purge(ctx)
@@ -67,7 +68,7 @@ func (p *purger) step(ctx context.Context) time.Duration {
 		n.submitTick()
 		return tickEvery
 	}
-	return checkEvery
+	return pace.Next(checkEvery)
 }
 
 // begin starts a purge if there is a new erasure, and reports whether it does.

@@ -17,7 +17,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
-	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // confirmTimeout is how long one step of a drain waits for the cluster.
@@ -110,7 +109,14 @@ func ShareLoad(members *rpc.Members, load func() Load) func(context.Context) []L
 
 // Run sends clients away, some each second, until ctx ends.
 func (o *Offloader) Run(ctx context.Context, n Node) {
-	for wasCrowded := false; pace.Sleep(ctx, pace.Next(time.Second)); {
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for wasCrowded := false; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
 		own := n.Load()
 		isCrowded := own.Reference != "" && own.use() >= crowded
 		var others []Load

@@ -99,7 +99,7 @@ func Incarnation(epoch, seq uint64) uint64 { return epoch<<40 + seq }
 type Policy struct {
 	// MinInterval and MaxInterval bound, in ns, the interval before an own event that is not urgent. An event is urgent if it opens a round,
 	// or is the first own event to see a supermajority of the round's witnesses (each member's first event in the round). Within these bounds
-	// the interval is 0.45 times the measured one-way delay. Defaults 500 µs and 40 ms.
+	// it is 0.45 times the measured one-way delay; Driver.spacing then adapts it to what the event carries. Defaults 500 µs and 40 ms.
 	MinInterval, MaxInterval int64
 	// Own events are on average at least a twelfth of the slowest connected peer's delay apart, so that this peer can keep up.
 	// MaxAverageInterval is the upper limit of that interval, in ns; default 40 ms.

@@ -131,7 +131,7 @@ func (d *Driver) spacing() int64 {
 	}
 	interval := c.interval
 	switch {
-	case c.err != nil:
+	case c.err != nil, len(d.peers) == 1: // signing is tried again, or a lone node collects a batch
 	case d.cfg.Source.Waiting(): // a busy member's transactions would be overtaken by later ones of members that send at once
 		interval /= 2
 	case !c.unseenMatters: // there are neither transactions nor witnesses to pass on, and an urgent event usually comes first

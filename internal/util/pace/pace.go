@@ -82,8 +82,8 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
 // Sleep waits for d, or until ctx ends. It returns false if ctx has ended.
 func Sleep(ctx context.Context, d time.Duration) bool { return Signal(nil).Wait(ctx, d) }
 
-// Next returns the time until the next multiple of a period on the clock, or the one after if that is very near. Periodic tasks that
-// wait that long wake an idle process together, and waking costs more than their work.
+// Next returns the time until the clock shows a multiple of the period: more than 1/16 of the period, and at most 17/16. Tasks that wait
+// that long wake an idle process together, and waking costs more than their work. A task whose work takes a period skips the next one.
 func Next(period time.Duration) time.Duration {
 	now := time.Now()
 	return now.Add(period / 16).Truncate(period).Add(period).Sub(now)
