@@ -25,6 +25,7 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 		{"1 % at random", path{0.01, rtt}, path{0.0001, 3 * rtt}, 1, 0.9, 0.995},
 		{"5 % at random", path{0.05, rtt}, path{0.0025, 3 * rtt}, 1, 0.7, 0.999},
 		{"a full link with a short queue", path{0.01, rtt}, path{0.04, rtt}, 1, 0, 0.05},
+		{"copies are lost too", path{0.01, rtt}, path{0.01, rtt}, 1, 0, 0.3},
 		{"random loss, and no room for copies", path{0.01, rtt}, path{0.0001, 10 * rtt}, 1, 0, 0.001},
 		{"a long queue already", path{0.01, 10 * rtt}, path{0, rtt}, 1, 0, 0},
 	} {
@@ -53,10 +54,13 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 func TestRepeatsWhenLossBegins(t *testing.T) {
 	const clean = samplePackets - 100
 	var r repeater
-	s := quic.ConnectionStats{CongestionWindow: 10}
+	var s quic.ConnectionStats
 	for s.PacketsSent = range uint64(repeatPackets) {
 		if s.BytesSent++; s.PacketsSent >= clean && (!r.on && s.PacketsSent%20 == 0 || s.PacketsSent%400 == 0) {
 			s.BytesLost++
+		}
+		if s.CongestionWindow = 10; s.PacketsSent <= clean { // the first loss shrinks a large window
+			s.CongestionWindow = 1000
 		}
 		if r.update(s); r.on != (s.PacketsSent >= clean+40) {
 			t.Fatalf("at packet %d repeating is %v", s.PacketsSent, r.on)

@@ -109,7 +109,7 @@ func ShareLoad(members *rpc.Members, load func() Load) func(context.Context) []L
 
 // Run sends clients away, some each second, until ctx ends.
 func (o *Offloader) Run(ctx context.Context, n Node) {
-	ticker := time.NewTicker(time.Second)
+	ticker := time.NewTicker(time.Second) // not pace.Next, which would skip every other second while a peer hangs
 	defer ticker.Stop()
 	for wasCrowded := false; ; {
 		select {

@@ -61,3 +61,22 @@ func TestWhoLeavesAndWhereTo(t *testing.T) {
 		})
 	}
 }
+
+func TestAHangingPeerDoesNotSlowTheDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var o Offloader
+		o.Drain(10, 0)
+		left := 1000
+		ctx, cancel := context.WithTimeout(t.Context(), 20500*time.Millisecond)
+		defer cancel()
+		o.Run(ctx, Node{
+			Load:   func() Load { return load("me", int64(left)) },
+			Others: func(ctx context.Context) []Load { <-ctx.Done(); return nil }, Log: zap.NewNop(),
+			Confirm: func(context.Context) error { return nil },
+			Shed:    func(most int, _ broker.Redirect) int { left -= most; return left },
+		})
+		if left > 820 {
+			t.Errorf("%d clients are left after 20 steps of 10", left)
+		}
+	})
+}
