@@ -10,7 +10,7 @@ import (
 
 // QUIC takes every lost packet for congestion, and a stream waits until the packet is sent again. On a radio link, which loses packets at
 // random, that would set the cluster's rate and latency. So a node sends each datagram to a peer twice while that prevents losses. The
-// peer's QUIC drops the second copy (RFC 9000 §12.3).
+// peer's QUIC drops the second copy (RFC 9000 §12.3). Only Linux's socket asks whether to repeat (socket.Offload).
 const (
 	// A link is lossy if it has sampleLosses losses within samplePackets packets. Losses within one congestion window count once.
 	sampleLosses, samplePackets = 3, 2000
@@ -31,7 +31,7 @@ func (p *peer) watchLosses(l *link) (stop func()) {
 	return func() { p.t.repeaters.CompareAndDelete(to.AddrPort(), r) }
 }
 
-// sendsTwice is called for each write to the socket, and reports whether to repeat it.
+// sendsTwice reports whether to repeat a write to the socket. quic-go's goroutines call it for each write, so it must not block.
 func (t *Transport) sendsTwice(to *net.UDPAddr, bytes int) bool {
 	found, ok := t.repeaters.Load(to.AddrPort())
 	if !ok {
@@ -54,7 +54,7 @@ type repeater struct {
 	mu             sync.Mutex // guards the following
 	on             bool
 	untilPacket    uint64 // while on, repeating ends at this count of sent packets; otherwise it must not begin earlier
-	firstPacket    uint64 // of the current sample, which begins at a loss; while on, of the repeating
+	firstPacket    uint64 // where the current sample begins: at a loss, or where repeating began
 	losses         uint64 // in the current sample
 	packetsPerLoss uint64 // in the sample that turned repeating on
 	bytesLost      uint64 // at the last update; QUIC's count of lost packets would include ECN's marks of congestion
@@ -79,7 +79,7 @@ func (r *repeater) update(s quic.ConnectionStats) {
 		r.on = false
 	case r.on || sampled <= samplePackets && !lossy: // the sample goes on
 		return
-	case sampled <= samplePackets && !queueing && sent >= r.untilPacket:
+	case sampled <= samplePackets && !queueing && sent >= r.untilPacket: // lossy; the sample spans the gaps between its losses
 		r.on, r.untilPacket, r.packetsPerLoss = true, sent+repeatPackets, sampled/(sampleLosses-1)
 	}
 	r.firstPacket, r.losses = sent, 0

@@ -9,7 +9,7 @@
 // priority.
 //
 // Nothing is stored for a disconnected peer, and the queue for a slow one is bounded. Consensus recovers lost messages by comparing
-// what the members know.
+// what the members know. On Linux, datagrams are sent twice while a link loses packets (repeat.go).
 //
 // # Concurrency
 //

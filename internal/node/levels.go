@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// askEvery is how often this node asks its peers which levels they support. If the level may be raised soon, it asks as often as
+	// askEvery is how often this node asks its peers which levels they support. With a short Config.RiseAfter, it asks as often as
 	// every askSoonest, and in a new cluster every newClusterAskEvery.
 	askEvery, askSoonest = 5 * time.Second, 500 * time.Millisecond
 	// answerWithin is how long a peer may take to answer.

@@ -157,7 +157,7 @@ func (s *Source) awaitByte() error {
 	s.TakeTurn()
 	s.parked.Store(false)
 	if n == 0 && err != nil {
-		s.Turn.Spend(readWork) // or a crowd that leaves would get every turn for free
+		s.Turn.Spend(readWork) // a close counts as work, so that many disconnects cannot starve other clients
 		return err
 	}
 	b.hasFirst = n > 0

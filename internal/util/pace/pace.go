@@ -83,7 +83,7 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
 func Sleep(ctx context.Context, d time.Duration) bool { return Signal(nil).Wait(ctx, d) }
 
 // Next returns the time until the clock shows a multiple of the period: more than 1/16 of the period, and at most 17/16. Tasks that wait
-// that long wake an idle process together, and waking costs more than their work. Work that takes a period runs only every other one.
+// that long wake an idle process together, and waking costs more than their work. A task that works for a whole period skips the next.
 func Next(period time.Duration) time.Duration {
 	now := time.Now()
 	return now.Add(period / 16).Truncate(period).Add(period).Sub(now)
