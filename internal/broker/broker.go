@@ -148,7 +148,7 @@ func (b *Broker) Handle(conn net.Conn) {
 		conn.Close()
 		return
 	}
-	go func() { c.cleanUp(c.serve()) }()
+	go c.serve()
 }
 
 // elapsed reads the broker's clock: nanoseconds since the broker was created. The clock is monotonic and never 0.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"sync"
@@ -110,17 +111,30 @@ func newClient(b *Broker, conn net.Conn) *client {
 	return c
 }
 
-// serve runs the handshake and handles the client's packets. It returns the error that ends the connection.
-func (c *client) serve() error {
+// serve runs the handshake and handles the client's packets.
+func (c *client) serve() {
 	c.broker.arrivals.Watch(&c.source)
 	if err := c.handshake.run(); err != nil {
-		return err
+		c.cleanUp(err)
+		return
 	}
 	c.served = true
 	c.broker.counters.clients.Add(1)
 	c.log("client connected")
 	c.observer.connected()
-	return c.receive()
+	c.source.AllowRest()
+	c.Resume()
+}
+
+// Resume handles the client's packets until the connection ends, or rests because it is silent.
+func (c *client) Resume() {
+	err := c.receive()
+	for ; errors.Is(err, netio.ErrSilent); err = c.receive() {
+		if c.broker.arrivals.Rest(&c.source) {
+			return
+		}
+	}
+	c.cleanUp(err)
 }
 
 // cleanUp ends the connection and releases its resources. The reader calls it, or another goroutine if the reader is stuck in a hook.

@@ -26,7 +26,9 @@ const (
 
 // Arrivals tracks which connections have unread input. It is safe for concurrent use.
 type Arrivals struct {
-	poll poll
+	poll       poll
+	waker      waker // watches the sockets of resting connections
+	startWaker sync.Once
 
 	mu      sync.Mutex
 	sources []*Source // by file descriptor; guarded by mu
@@ -35,8 +37,11 @@ type Arrivals struct {
 // NewArrivals returns an Arrivals that watches no socket yet. The caller must close it.
 func NewArrivals() *Arrivals { return &Arrivals{poll: newPoll()} }
 
-// Close releases the system's poller.
-func (a *Arrivals) Close() { a.poll.close() }
+// Close releases the system's pollers, after all readers have ended.
+func (a *Arrivals) Close() {
+	a.poll.close()
+	a.waker.close()
+}
 
 // Watch starts to watch the socket of a source, if it has one.
 func (a *Arrivals) Watch(s *Source) {
@@ -47,7 +52,7 @@ func (a *Arrivals) Watch(s *Source) {
 			a.sources = append(a.sources, nil)
 		}
 		a.sources[fd] = s
-		a.poll.add(fd)
+		a.poll.add(fd) // if that fails, other readers just cannot wait for this one
 	})
 }
 

@@ -85,6 +85,10 @@ func (s *Source) awaitInput() error {
 	if err == nil || errors.Is(err, io.EOF) {
 		return err
 	}
+	if s.timedOutEarly(err) {
+		s.park()
+		return ErrSilent
+	}
 	return fmt.Errorf("read packet: %w", err)
 }
 
@@ -99,18 +103,18 @@ func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	_, b.err = b.in.Peek(1)
 	b.now = false
 	if errors.Is(b.err, errNothingYet) {
-		s.releaseBuffer()
 		s.park()
-		s.Turn.End()
 		return false
 	}
 	return true
 }
 
-// park records that the reading goroutine is about to wait for the start of a packet.
+// park gives up the buffer and the turn, because the reading goroutine is about to wait for the start of a packet.
 func (s *Source) park() {
+	s.releaseBuffer()
 	s.Woken = true
 	s.parked.Store(true)
+	s.Turn.End()
 }
 
 // readRest waits for more bytes of a packet. It reads at most TurnWork bytes at a time, so that other readers get their turns.
@@ -126,7 +130,9 @@ func (s *Source) readRest(p []byte) (n int, err error) {
 		return n, err
 	}
 	b.into = p
-	err = b.raw.Read(b.more)
+	if err = b.raw.Read(b.more); s.timedOutEarly(err) { // a connection does not rest in the middle of a packet
+		err = b.raw.Read(b.more)
+	}
 	b.into = nil
 	if err == nil {
 		n, err = b.n, b.err
@@ -150,9 +156,7 @@ func (s *Source) readMore(fd uintptr) (done bool) {
 // call on most such connections, since they have their own buffers.
 func (s *Source) awaitByte() error {
 	b := &s.buffer
-	s.releaseBuffer()
 	s.park()
-	s.Turn.End()
 	n, err := s.readFirst()
 	s.TakeTurn()
 	s.parked.Store(false)

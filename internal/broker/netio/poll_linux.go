@@ -1,6 +1,11 @@
 package netio
 
-import "syscall"
+import (
+	"errors"
+	"os"
+	"syscall"
+	"time"
+)
 
 // poll tells which sockets are readable.
 type poll struct{ fd int } // -1 if epoll is not available
@@ -21,9 +26,10 @@ func (p poll) close() {
 	}
 }
 
-// add and remove ignore errors. An unwatched socket still works; Arrivals just cannot make other connections wait for its input.
-func (p poll) add(fd int) {
-	_ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)})
+// add reports whether the socket is watched now. The system limits how many may be.
+func (p poll) add(fd int) bool {
+	err := syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_ADD, fd, &syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(fd)})
+	return err == nil || errors.Is(err, syscall.EEXIST)
 }
 
 func (p poll) remove(fd int) { _ = syscall.EpollCtl(p.fd, syscall.EPOLL_CTL_DEL, fd, nil) }
@@ -39,4 +45,44 @@ func (p poll) ready(fds []int) (n int) {
 		fds[i] = int(events[i].Fd)
 	}
 	return max(n, 0)
+}
+
+const canRest = true
+
+// waker is a poll with a goroutine that waits for it.
+type waker struct {
+	poll
+	file *os.File // lets the goroutine wait in Go's own poller, without a thread
+}
+
+// newWaker returns a waker that removes each socket that becomes readable, and then calls wake for it.
+func newWaker(wake func(fd int)) waker {
+	p := newPoll()
+	if !p.works() {
+		return waker{poll: p}
+	}
+	_ = syscall.SetNonblock(p.fd, true) // cannot fail for an open descriptor
+	file := os.NewFile(uintptr(p.fd), "epoll")
+	raw, err := file.SyscallConn()
+	if err != nil || file.SetReadDeadline(time.Time{}) != nil { // Go's poller has not taken the file
+		file.Close()
+		return waker{poll: poll{-1}}
+	}
+	go raw.Read(func(uintptr) (done bool) { //nolint:errcheck // ends with an error when the file is closed
+		var ready [fewArrivals + 2]int
+		for n := p.ready(ready[:]); n > 0; n = p.ready(ready[:]) {
+			for _, fd := range ready[:n] {
+				p.remove(fd)
+				wake(fd)
+			}
+		}
+		return false
+	})
+	return waker{p, file}
+}
+
+func (w waker) close() {
+	if w.file != nil {
+		w.file.Close()
+	}
 }

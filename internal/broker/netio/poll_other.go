@@ -8,6 +8,12 @@ type poll struct{}
 func newPoll() poll          { return poll{} }
 func (poll) works() bool     { return false }
 func (poll) close()          {}
-func (poll) add(int)         {}
+func (poll) add(int) bool    { return false }
 func (poll) remove(int)      {}
 func (poll) ready([]int) int { return 0 }
+
+const canRest = false
+
+type waker = poll
+
+func newWaker(func(int)) waker { return waker{} }

@@ -7,6 +7,7 @@
 package netio
 
 import (
+	"cmp"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -35,8 +36,9 @@ type Source struct {
 
 	reader      *mqtt.Reader
 	Turn        fair.Turn
-	idleTimeout time.Duration // how long the client may be silent; 0 means no limit
-	deadline    time.Time     // the socket's read deadline; zero means none
+	idleTimeout time.Duration // how long the client may be silent
+	deadline    time.Time     // when the keep alive runs out; the socket's read deadline is earlier if the connection may rest
+	mayRest     bool          // see rest.go
 	Woken       bool          // no packet was handled since the last wait for input
 	waiting     bool          // deadline has already been set for the next packet
 	part        int32         // bytes of the current packet that readRest has returned so far
@@ -52,6 +54,7 @@ type Owner interface {
 	WakeAcked()                  // wakes the writer if acknowledgements allow it to send more; called before waiting for input
 	WakeReplied()                // wakes the writer if answers are queued; called before any wait
 	ForgetMessage()              // drops references into the read buffer; called when the buffer is released
+	Resume()                     // goes on reading; called on a new goroutine when a rest ends
 }
 
 // Init prepares a Source, which must not be copied afterwards. The key identifies the client for the fair scheduling of turns.
@@ -99,20 +102,20 @@ func (s *Source) beginWait() {
 
 // setDeadline sets the read deadline to the idle time-out from now, unless the current deadline is late enough.
 func (s *Source) setDeadline(now time.Time) {
-	switch {
-	case s.idleTimeout == 0 && s.deadline.IsZero(), s.idleTimeout > 0 && s.deadline.After(now.Add(s.idleTimeout)):
+	if s.deadline.After(now.Add(s.idleTimeout)) {
 		return
-	case s.idleTimeout == 0:
-		s.deadline = time.Time{}
-	default:
-		s.deadline = now.Add(s.idleTimeout + deadlineSlack)
 	}
-	s.Deadlines.setRead(s.deadline)
+	s.deadline = now.Add(s.idleTimeout + deadlineSlack)
+	if s.mayRest && s.idleTimeout > RestAfter {
+		s.Deadlines.setRead(now.Add(RestAfter + deadlineSlack))
+	} else {
+		s.Deadlines.setRead(s.deadline)
+	}
 }
 
 // ExtendDeadline extends the deadline for the packet that is awaited.
 func (s *Source) ExtendDeadline(d time.Duration) {
-	if !s.waiting || s.deadline.IsZero() {
+	if !s.waiting {
 		return
 	}
 	if s.late += d; s.late > deadlineSlack {
@@ -121,9 +124,10 @@ func (s *Source) ExtendDeadline(d time.Duration) {
 	}
 }
 
-// SetIdleTimeout sets how long the client may be silent, from the next packet on.
+// SetIdleTimeout sets how long the client may be silent, from the next packet on; 0 means no limit.
 func (s *Source) SetIdleTimeout(d time.Duration) {
-	s.idleTimeout, s.deadline = d, time.Now()
+	const century = 100 * 365 * 24 * time.Hour
+	s.idleTimeout, s.deadline = cmp.Or(d, century), time.Now()
 }
 
 // Next reads a packet. It is valid until the next call.
@@ -184,21 +188,24 @@ func (s *Source) Pause() {
 type Deadlines struct {
 	conn net.Conn
 
-	mu   sync.Mutex
-	last bool // Finish was called; guarded by mu
+	mu    sync.Mutex
+	last  bool        // Finish was called; guarded by mu
+	alarm *time.Timer // starts a reader for a resting connection; guarded by mu
 }
 
-func (d *Deadlines) setRead(at time.Time) { d.set(at, d.conn.SetReadDeadline) }
+// setRead sets the read deadline, and reports whether that was still possible.
+func (d *Deadlines) setRead(at time.Time) bool { return d.set(at, d.conn.SetReadDeadline) }
 
 // SetWrite sets the write deadline.
 func (d *Deadlines) SetWrite(at time.Time) { d.set(at, d.conn.SetWriteDeadline) }
 
-func (d *Deadlines) set(at time.Time, how func(time.Time) error) {
+func (d *Deadlines) set(at time.Time, how func(time.Time) error) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.last {
 		_ = how(at) // fails only if the connection is closed, which the next read or write reports
 	}
+	return !d.last
 }
 
 // Finish makes all reads fail at once, and all writes after the given time.
@@ -208,4 +215,5 @@ func (d *Deadlines) Finish(writing time.Duration) {
 	d.last = true
 	d.conn.SetReadDeadline(time.Unix(0, 1))
 	d.conn.SetWriteDeadline(time.Now().Add(writing))
+	d.endRest()
 }
