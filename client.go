@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/client"
-	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // Client publishes and subscribes for the program that embeds the server. It needs no login and no socket, and has all permissions. It
@@ -47,8 +46,8 @@ const programIDs = "$foxmq/"
 // newClient returns a client with a name, which need not be unique. The function dial connects to the server within the process. It waits
 // while the server starts, and returns an error that wraps net.ErrClosed once Run has returned. The logger may be nil.
 func newClient(name string, dial func(ctx context.Context) (net.Conn, error), log *slog.Logger) (*Client, error) {
-	if !topic.ValidName(name) || len(name) > 1000 {
-		return nil, fmt.Errorf("foxmq: client name %.100q: want 1 to 1,000 bytes of UTF-8 without +, # and U+0000", name)
+	if err := checkName("client name", name); err != nil {
+		return nil, err
 	}
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -157,7 +156,7 @@ func (c *Client) Publish(ctx context.Context, m Message) (Place, error) {
 // Forget deletes a durable subscription on all nodes, with the messages that wait for it. First close the subscription in all programs that
 // use it; otherwise they create it again.
 func (c *Client) Forget(ctx context.Context, name string) error {
-	if err := checkDurable(name); err != nil {
+	if err := checkName("durable subscription", name); err != nil {
 		return err
 	}
 	err := client.Forget(ctx, c.link(""), durableID(name), durableID(name))

@@ -31,7 +31,7 @@ func Load(dir string) (Options, error) {
 	o := Options{Dir: dir, SourcesFile: filepath.Join(dir, config.SettingsFile)}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	config.Bind(flags, &o)
-	if err := config.Merge(flags, os.Getenv, filepath.Join(dir, config.SettingsFile)); err != nil {
+	if err := config.Merge(flags, os.Getenv, o.SourcesFile); err != nil {
 		return Options{}, err
 	}
 	o.AdminFallback = !flags.Changed("admin-addr")
@@ -56,7 +56,7 @@ func LocalCluster(dir string, n int) ([]Options, error) {
 	}
 	all := make([]Options, n)
 	for i := range all {
-		all[i] = Options{Dir: dir, SecretKeyFile: filepath.Join(dir, fmt.Sprintf("key_%d.pem", i))}
+		all[i] = Options{Dir: dir, SecretKeyFile: filepath.Join(dir, addressbook.KeyFile(i))}
 	}
 	return all, nil
 }

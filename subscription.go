@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"math"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -174,17 +175,14 @@ func (c *Client) feed(o *subscribeOptions) (client.Link, client.Feed, error) {
 	if o.durable == "" {
 		return c.link(c.id + "/" + rand.Text()), feed, nil
 	}
-	if err := checkDurable(o.durable); err != nil {
+	if err := checkName("durable subscription", o.durable); err != nil {
 		return client.Link{}, client.Feed{}, err
 	}
 	link := c.link(durableID(o.durable))
-	link.Options.SessionExpiry = neverExpires
+	link.Options.SessionExpiry = math.MaxUint32 // never; the server caps it at max-session-expiry
 	feed.Election = client.NewElection(durableID(o.durable))
 	return link, feed, nil
 }
-
-// neverExpires is the session expiry interval that means "never". The server caps it at max-session-expiry.
-const neverExpires = 0xFFFFFFFF
 
 // subscriptionID derives an MQTT subscription identifier (1 to 268,435,455) from the filter, so it is the same in every run of the program.
 func subscriptionID(filter string) uint32 {
@@ -197,9 +195,9 @@ func subscriptionID(filter string) uint32 {
 // publish on it to decide which of them gets the messages.
 func durableID(name string) string { return programIDs + "durable/" + name }
 
-func checkDurable(name string) error {
+func checkName(what, name string) error {
 	if !topic.ValidName(name) || len(name) > 1000 {
-		return fmt.Errorf("foxmq: durable subscription %.100q: want 1 to 1,000 bytes of UTF-8 without +, # and U+0000", name)
+		return fmt.Errorf("foxmq: %s %.100q: want 1 to 1,000 bytes of UTF-8 without +, # and U+0000", what, name)
 	}
 	return nil
 }

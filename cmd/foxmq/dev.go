@@ -149,7 +149,7 @@ func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, node
 	for i := range nodes {
 		n := &nodes[i]
 		args := []string{
-			"run", dir, "--until-eof", "--log", d.logFormat, "--secret-key-file", filepath.Join(dir, fmt.Sprintf("key_%d.pem", i)),
+			"run", dir, "--until-eof", "--log", d.logFormat, "--secret-key-file", filepath.Join(dir, addressbook.KeyFile(i)),
 			"--mqtt-addr", n.mqtt, "--admin-addr", n.admin, "--cluster-addr", n.cluster,
 		}
 		for j, addr := range n.listeners {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"time"
@@ -42,7 +41,7 @@ node's estimate of how long a message takes to reach the peer.`,
 		if err != nil {
 			return err
 		}
-		var nodes []*adminClient
+		var nodes admins
 		for _, addr := range addrs {
 			nodes = append(nodes, access.client(addr))
 		}
@@ -50,11 +49,11 @@ node's estimate of how long a message takes to reach the peer.`,
 			nodes = append(nodes, access.localClient(config.DefaultDir))
 		}
 		show := func(ctx context.Context, w io.Writer) error {
-			answers := askAll(ctx, nodes, *timeout)
+			answers, err := askAll(ctx, nodes, *timeout)
 			if *asJSON {
-				return errors.Join(writeJSON(w, answers), failures(answers))
+				return errors.Join(writeJSON(w, answers), err)
 			}
-			return errors.Join(writeTable(w, answers, *verbose), failures(answers))
+			return errors.Join(writeTable(w, answers, *verbose), err)
 		}
 		if *again {
 			return watch(cmd, show)
@@ -72,31 +71,20 @@ type answer struct {
 	err    error           // why there is no answer; nil if the node answered
 }
 
-// askAll asks all nodes at once and returns their answers in the same order.
-func askAll(ctx context.Context, nodes []*adminClient, timeout time.Duration) []answer {
+// askAll asks all nodes at once and returns their answers in the same order. The error names each node that did not answer.
+func askAll(ctx context.Context, nodes admins, timeout time.Duration) ([]answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answers := make([]answer, len(nodes))
-	admins(nodes).each(func(i int, node *adminClient) error {
+	failures := nodes.each(func(i int, node *adminClient) error {
 		a := &answers[i]
 		a.addr = node.addr
 		if a.body, a.err = node.exchange(ctx, http.MethodGet, "/status", nil); a.err == nil {
 			a.err = json.Unmarshal(a.body, &a.status)
 		}
-		return nil
+		return node.withAddr(a.err)
 	})
-	return answers
-}
-
-// failures returns an error that names each node that did not answer.
-func failures(answers []answer) error {
-	var errs []error
-	for _, a := range answers {
-		if a.err != nil {
-			errs = append(errs, fmt.Errorf("ask %s: %w", a.addr, a.err))
-		}
-	}
-	return errors.Join(errs...)
+	return answers, errors.Join(failures...)
 }
 
 // writeJSON prints each node's status unchanged, including fields that this version does not know.

@@ -81,17 +81,10 @@ func newUserGenerate() *cobra.Command {
 terminal, reads it from the first line.`,
 		Args: arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			console := newConsole(cmd)
-			name, err := console.name(args, users.CheckNewName)
-			if err != nil {
-				return err
-			}
-			password, err := console.password(args)
-			if err != nil {
-				return err
-			}
-			fmt.Fprint(cmd.OutOrStdout(), users.Record(name, users.Hash([]byte(password))))
-			return nil
+			return new(secretFlags).setPassword(cmd, args, users.CheckNewName, func(name, hash string) error {
+				fmt.Fprint(cmd.OutOrStdout(), users.Record(name, hash))
+				return nil
+			})
 		},
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"net/url"
 	"os"
@@ -205,15 +206,12 @@ func (c *Connection) options(resume bool) (client.Options, error) {
 	switch {
 	case s.Expiry > 0:
 	case s.Keep:
-		o.SessionExpiry = neverExpires
+		o.SessionExpiry = math.MaxUint32 // never
 	case resume && o.Version == mqtt.V5:
 		o.SessionExpiry, o.Goodbye.HasSessionExpiry = uint32(keepFor/time.Second), true
 	}
 	return o, nil
 }
-
-// neverExpires is the session expiry interval that means "never expires".
-const neverExpires = 1<<32 - 1
 
 // tls returns the TLS configuration: the certificates to trust, and the client's own certificate.
 func (c *Connection) tls() (*tls.Config, error) {
