@@ -102,23 +102,11 @@ func (b *benchmark) run(ctx context.Context) error {
 		Rounds: b.rounds, Warmup: b.warmup, Duration: b.duration,
 		Progress: func(line string) { fmt.Fprintln(b.err, line) },
 	})
-	if err == nil {
-		err = b.measureIdle(ctx, targets, report)
+	four := slices.IndexFunc(targets, func(t bench.Target) bool { return t.Name == targetFour })
+	if err == nil && four >= 0 && b.idle > 0 {
+		report.Idle, err = bench.Idle(ctx, targets[four], b.idle)
 	}
 	return errors.Join(err, report.Write(b.out, b.markdown))
-}
-
-// measureIdle measures the four-node cluster while it has no clients, if that cluster is among the targets.
-func (b *benchmark) measureIdle(ctx context.Context, targets []bench.Target, report *bench.Report) error {
-	i := slices.IndexFunc(targets, func(t bench.Target) bool { return t.Name == targetFour })
-	if i < 0 || b.idle == 0 {
-		return nil
-	}
-	idle, err := bench.Idle(ctx, targets[i], b.idle)
-	if err == nil {
-		report.Add(idle)
-	}
-	return err
 }
 
 func (b *benchmark) chooseWorkloads() ([]bench.Workload, error) {

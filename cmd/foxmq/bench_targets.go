@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -94,16 +94,13 @@ func findMosquitto() (string, error) {
 	return path, nil
 }
 
-// maxInflight is FoxMQ's limit on messages in flight. Mosquitto gets the same.
-const maxInflight = 1024
-
 // mosquittoConfig makes the comparison fair: Mosquitto's queues drop nothing, it allows as many messages in flight as FoxMQ, Nagle's
 // algorithm is off, and it writes nothing to disk.
 const mosquittoConfig = `listener %d 127.0.0.1
 allow_anonymous true
 persistence false
 max_queued_messages 0
-max_inflight_messages %d
+max_inflight_messages 1024
 set_tcp_nodelay true
 log_type error
 log_type warning
@@ -116,7 +113,7 @@ func mosquittoTarget(path string) bench.Target {
 			return broker, err
 		}
 		file := filepath.Join(s.dir, "mosquitto.conf")
-		settings := fmt.Sprintf(mosquittoConfig, next-1, maxInflight)
+		settings := fmt.Sprintf(mosquittoConfig, next-1)
 		if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
 			return broker, err
 		}
@@ -171,7 +168,7 @@ func groupTarget(name string, start func(context.Context, *processGroup) (bench.
 			if removed := os.RemoveAll(dir); !early {
 				return removed
 			}
-			return fmt.Errorf("%w\n%s", err, s.output.String())
+			return fmt.Errorf("%w\n%s", err, bytes.TrimSpace(s.output.text))
 		}
 		broker, err := start(groupCtx, s)
 		if err != nil {
@@ -181,27 +178,15 @@ func groupTarget(name string, start func(context.Context, *processGroup) (bench.
 	}}
 }
 
-// outputTail keeps the end of the processes' output, which is shown if one ends early. The zero value is ready to use.
-type outputTail struct {
-	mu   sync.Mutex
-	text []byte // guarded by mu
-}
+// outputTail keeps the end of the processes' output, which is shown if one ends early. It is not safe for concurrent use.
+type outputTail struct{ text []byte }
 
 // maxOutputTail limits the kept output, in bytes.
 const maxOutputTail = 4 << 10
 
 // Write implements io.Writer.
 func (l *outputTail) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.text = append(l.text, b...)
 	l.text = l.text[max(0, len(l.text)-maxOutputTail):]
 	return len(b), nil
-}
-
-// String returns the kept output, without surrounding white space.
-func (l *outputTail) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.TrimSpace(string(l.text))
 }

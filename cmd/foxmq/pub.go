@@ -158,9 +158,8 @@ func (p *publication) send(
 func (p *publication) await(cmd *cobra.Command, sent <-chan *client.Sent) (first error) {
 	all, failed := 0, 0
 	for s := range sent {
-		<-s.Done()
 		all++
-		at, err := s.Result()
+		at, err := s.Wait(context.Background())
 		if err != nil {
 			failed++
 			first = cmp.Or(first, err)

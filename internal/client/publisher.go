@@ -20,7 +20,6 @@ const maxTries = 10
 // QoS 1, or at QoS 2 in a persistent session, or if the server reported that it did not accept the message. Other unacknowledged messages
 // fail with ErrUncertain.
 type Publisher struct {
-	link       Link
 	persistent bool
 	cancel     context.CancelFunc
 	over       chan struct{} // closed when the Publisher has ended
@@ -57,7 +56,7 @@ type Sent struct {
 func NewPublisher(link Link) *Publisher {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Publisher{
-		link: link, persistent: link.Options.SessionExpiry > 0, cancel: cancel,
+		persistent: link.Options.SessionExpiry > 0, cancel: cancel,
 		over: make(chan struct{}), sending: make(chan struct{}, 1), changed: make(chan struct{}),
 		locals: locals{lock: make(chan struct{}, 1), all: map[uint32]*Subscriber{}},
 	}
@@ -66,7 +65,7 @@ func NewPublisher(link Link) *Publisher {
 	o.onMessage = func(_ *Client, m *mqtt.Publish) { p.locals.dispatch(m) }
 	go func() {
 		defer close(p.over)
-		p.end(p.link.run(ctx, &o, func(ctx context.Context, c *Client) error {
+		p.end(link.run(ctx, &o, func(ctx context.Context, c *Client) error {
 			o.Resume = p.persistent
 			return p.begin(ctx, c)
 		}))
@@ -131,14 +130,11 @@ func (p *Publisher) Close() {
 // Done returns a channel that is closed when the message has its result.
 func (s *Sent) Done() <-chan struct{} { return s.done }
 
-// Result returns the message's position, or a *RefusedError or ErrUncertain. Call it after Done is closed.
-func (s *Sent) Result() (Position, error) { return s.position, s.err }
-
 // NoRecipient reports whether the message was sent to $to/<client id>, and its result says that no such client exists. Only an in-process
 // connection reports this.
 func (s *Sent) NoRecipient() bool { return pace.Closed(s.done) && s.absent }
 
-// Wait waits for the result. If ctx ends first, it returns the error of ctx.
+// Wait waits for the result: the message's position, or a *RefusedError or ErrUncertain. If ctx ends first, it returns its error.
 func (s *Sent) Wait(ctx context.Context) (Position, error) {
 	select {
 	case <-s.done:
@@ -147,7 +143,7 @@ func (s *Sent) Wait(ctx context.Context) (Position, error) {
 			return Position{}, ctx.Err()
 		}
 	}
-	return s.Result()
+	return s.position, s.err
 }
 
 // connection waits until there is a working connection, and returns it.

@@ -83,7 +83,7 @@ func result(t testing.TB, s *client.Sent) (client.Position, error) {
 	t.Helper()
 	select {
 	case <-s.Done():
-		return s.Result()
+		return s.Wait(context.Background())
 	case <-within(t).Done():
 		t.Fatal("a message does not come to an end")
 	}

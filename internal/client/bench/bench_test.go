@@ -141,7 +141,7 @@ func TestReportShowsMediansAndRatiosOfTheSameRound(t *testing.T) {
 		r.add(w, Reference, round, Result{Delivered: rates[1] * 10, Elapsed: time.Second})
 	}
 	r.rows[1].results[1].Note = "7 messages lost"
-	r.Add(&Idleness{Target: "four", Nodes: 4, Elapsed: 5 * time.Second, CPU: 40 * time.Millisecond, Events: 3})
+	r.Idle = &Idleness{Target: "four", Nodes: 4, Elapsed: 5 * time.Second, CPU: 40 * time.Millisecond, Events: 3}
 	var got strings.Builder
 	if err := r.Write(&got, true); err != nil {
 		t.Fatal(err)

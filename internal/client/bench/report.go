@@ -15,8 +15,8 @@ const Reference = "mosquitto"
 
 // Report has the results of a benchmark.
 type Report struct {
+	Idle *Idleness // printed below the table; may be nil
 	rows []*row
-	idle *Idleness
 }
 
 // row is a line of the table: the runs of one workload against one target, by round.
@@ -42,9 +42,6 @@ func (r *Report) find(workload, target string) *row {
 	}
 	return nil
 }
-
-// Add adds a result of Idle, which is printed below the table.
-func (r *Report) Add(i *Idleness) { r.idle = i }
 
 // Results returns the runs of a workload against a target, by round.
 func (r *Report) Results(workload, target string) []Result {
@@ -74,10 +71,10 @@ func (r *Report) Write(w io.Writer, markdown bool) error {
 	if markdown {
 		write = writeMarkdown
 	}
-	if err := write(w, table); err != nil || r.idle == nil {
+	if err := write(w, table); err != nil || r.Idle == nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\n%s\n", r.idle)
+	_, err := fmt.Fprintf(w, "\n%s\n", r.Idle)
 	return err
 }
 
