@@ -106,7 +106,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if again {
 		return errors.New("foxmq: Run was called twice")
 	}
-	err := s.run(ctx)
+	err := s.runInstances(ctx)
 	s.sources.Close()
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		err = nil
@@ -117,17 +117,6 @@ func (s *Server) Run(ctx context.Context) error {
 	s.inside.Close()
 	s.notifyChange()
 	return err
-}
-
-// run runs the node, in a temporary directory if the options name none.
-func (s *Server) run(ctx context.Context) (err error) {
-	if s.options.Dir == "" {
-		if s.options.Dir, err = os.MkdirTemp("", "foxmq-"); err != nil {
-			return fmt.Errorf("make a temporary directory: %w", err)
-		}
-		defer func() { err = errors.Join(err, os.RemoveAll(s.options.Dir)) }()
-	}
-	return s.runInstances(ctx)
 }
 
 // setInstance makes i the current instance. Nil means that there is none.
@@ -299,8 +288,15 @@ func (s *Server) Disconnect(ctx context.Context, clientID string) error {
 // runInstances runs one instance after another until ctx ends or an instance fails permanently. A node that has fetched a checkpoint
 // restarts from its disk. A node whose state is wrong moves its data aside, restarts and fetches a checkpoint. A node without data restarts
 // when its peers report that the cluster was founded with another address book.
-func (s *Server) runInstances(ctx context.Context) error {
+func (s *Server) runInstances(ctx context.Context) (err error) {
 	o := &s.options
+	if o.Dir == "" {
+		if o.Dir, err = os.MkdirTemp("", "foxmq-"); err != nil {
+			return fmt.Errorf("make a temporary directory: %w", err)
+		}
+		defer func() { err = errors.Join(err, os.RemoveAll(o.Dir)) }()
+	}
+
 	id, err := identity.Load(o.identity())
 	if err != nil {
 		return err

@@ -40,12 +40,14 @@ func (i *instance) brokerConfig() broker.Config {
 		StallDispatchLocal: o.StallDispatch == "local",
 		Redirect:           i.server.offloader.Redirect,
 		Admits:             i.node.Admits,
-		Admit:              i.admit,
-		Greet:              i.greet,
 		System:             i.systemValues,
 		Tracer:             i.tracer,
 		Receipts:           i.receiptIssuer(),
 		History:            i.history,
+
+		// The bridges are created after the broker.
+		Admit: func(m *replica.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) },
+		Greet: func(clientID string) mqtt.UserProperties { return i.bridges.Greet(clientID) },
 	}
 	o.configureBroker(&c)
 	return c
@@ -194,9 +196,3 @@ func (i *instance) newBridges() *bridge.Bridges {
 }
 
 func (i *instance) secretsDir() string { return filepath.Join(i.options.Dir, spec.SecretsDir) }
-
-// These three methods forward to the bridges. The broker and the history need them before the bridges are created.
-func (i *instance) admit(m *replica.Message) (mqtt.ReasonCode, bool) { return i.bridges.Admit(m) }
-
-func (i *instance) greet(clientID string) mqtt.UserProperties    { return i.bridges.Greet(clientID) }
-func (i *instance) bridgeBacklogStart(m *replica.Machine) uint64 { return i.bridges.Observe(m) }

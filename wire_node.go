@@ -38,8 +38,9 @@ func (i *instance) openHistory(now func() int64) *history.Store {
 	}
 	return history.Open(history.Config{
 		Dir: dir, Age: age, Size: size, Except: i.historySettings.Except,
-		Held: i.bridgeBacklogStart, Bridged: (*replica.Machine).Bridged,
-		Now: now, Free: i.store.Free, Log: log,
+		Held:    func(m *replica.Machine) uint64 { return i.bridges.Observe(m) }, // the bridges are created later
+		Bridged: (*replica.Machine).Bridged,
+		Now:     now, Free: i.store.Free, Log: log,
 	})
 }
 
@@ -220,12 +221,9 @@ func (p *peers) updateBook(ctx context.Context) error {
 // newMembers returns the client and server for queries between members.
 func (i *instance) newMembers() *rpc.Members {
 	return rpc.New(rpc.Config{
-		Self: i.id.Self, Numbers: i.memberNumbers,
+		Self: i.id.Self, Numbers: func() []int { return membership.Numbers(i.node.Node().List().Members) },
 		Request: func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
 			return i.node.Node().Request(ctx, peer, request)
 		},
 	})
 }
-
-// memberNumbers returns the numbers of the cluster's current members.
-func (i *instance) memberNumbers() []int { return membership.Numbers(i.node.Node().List().Members) }

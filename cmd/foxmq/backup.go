@@ -42,7 +42,10 @@ func newBackup() *cobra.Command {
 		out, summary := cmd.OutOrStdout(), cmd.OutOrStdout()
 		write := func(to io.Writer) error { return saveBackup(cmd, node, history, to, summary) }
 		if args[0] != "-" {
-			return writeNew(args[0], write)
+			if info, err := os.Stat(args[0]); err == nil && !info.Mode().IsRegular() { // never replace a device such as /dev/null
+				return usagef("%s is not a regular file; foxmq backup - writes to standard output", args[0])
+			}
+			return files.WriteStream(args[0], 0o600, write)
 		}
 		if isTerminal(out) {
 			return usagef("standard output is a terminal: name a file, or redirect it")
@@ -55,14 +58,6 @@ func newBackup() *cobra.Command {
 	timeout.DefValue = backupTimeout.String()
 	_ = timeout.Value.Set(timeout.DefValue) // cannot fail: the value is a valid duration
 	return cmd
-}
-
-// writeNew creates or replaces a regular file. It refuses to replace anything else, such as /dev/null.
-func writeNew(path string, write func(to io.Writer) error) error {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return usagef("%s is not a regular file; foxmq backup - writes to standard output", path)
-	}
-	return files.WriteStream(path, 0o600, write)
 }
 
 // saveBackup downloads a backup from a node into the writer "to", and prints a one-line description of it to summary.

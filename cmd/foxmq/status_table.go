@@ -40,10 +40,21 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 	if err := writeMembers(w, answers); err != nil {
 		return err
 	}
-	writeAlone(w, nodes)
+	for _, s := range nodes {
+		if s.Alone {
+			fmt.Fprintf(w, "node %d is %s\n", s.Member, status.AloneNote)
+		}
+	}
 	writeLists(w, answers)
-	writeLevels(w, nodes)
-	writeProblems(w, nodes)
+	for _, s := range nodes {
+		if l := &s.Node.Level; l.Speaks > l.Level { // the node supports a higher level, so say why the cluster waits
+			fmt.Fprintf(w, "node %d: %s\n", s.Member, describeLevel(l))
+		}
+	}
+	for _, p := range status.Merge(nodes) { // the most severe first
+		fmt.Fprintf(w, "%s: %s\n", p.Reporters(), strings.TrimSuffix(p.Text+"; "+p.Remedy, "; "))
+	}
+
 	if verbose && slices.ContainsFunc(answers, func(a answer) bool { return len(a.status.Peers) > 0 }) {
 		fmt.Fprintln(t, "\nNODE\tPEER\tADDR\tCONNECTED\tLAG\tUNANSWERED\tDELAY\tROUND TRIP")
 		for _, a := range answers {
@@ -51,31 +62,6 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 		}
 	}
 	return t.Flush()
-}
-
-// writeAlone writes a line for each node that has no address book.
-func writeAlone(w io.Writer, nodes []*status.Status) {
-	for _, s := range nodes {
-		if s.Alone {
-			fmt.Fprintf(w, "node %d is %s\n", s.Member, status.AloneNote)
-		}
-	}
-}
-
-// writeLevels prints a line for each node that supports a higher machine level than the cluster has, and says why the cluster waits.
-func writeLevels(w io.Writer, nodes []*status.Status) {
-	for _, s := range nodes {
-		if l := &s.Node.Level; l.Speaks > l.Level {
-			fmt.Fprintf(w, "node %d: %s\n", s.Member, describeLevel(l))
-		}
-	}
-}
-
-// writeProblems writes a line for each problem, the most severe first.
-func writeProblems(w io.Writer, nodes []*status.Status) {
-	for _, p := range status.Merge(nodes) {
-		fmt.Fprintf(w, "%s: %s\n", p.Reporters(), strings.TrimSuffix(p.Text+"; "+p.Remedy, "; "))
-	}
 }
 
 func writeNode(w io.Writer, s *status.Status, lag uint64) {
