@@ -236,7 +236,6 @@ func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	return err
 }
 
-// replyTopic returns the topic on which this client gets replies.
 func (c *Client) replyTopic() string { return c.id + "/reply" }
 
 // replies passes each reply to the Request that waits for it.

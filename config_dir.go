@@ -93,7 +93,6 @@ func (o *Options) Check(ctx context.Context) error {
 	return errors.Join(dirErr, sourcesErr, tokenErr, listener.CheckCertificates(o.listenerConfig(i.log)))
 }
 
-// checkDir checks the files of the configuration directory.
 func (i *instance) checkDir(ctx context.Context) error {
 	cfg := i.options.identity()
 	cfg.LookOnly = true

@@ -172,7 +172,6 @@ func (s *Server) nextInstance(ctx context.Context, old *instance) (*instance, er
 	}
 }
 
-// readyPoll is how often Ready checks.
 const readyPoll = 5 * time.Millisecond
 
 // Ready waits until the node is ready, which means that it can order clients' messages. It fails if Run has returned. If ctx ends first,

@@ -87,7 +87,6 @@ func (o *Options) configureBroker(c *broker.Config) {
 	c.MaxQueuedBytesTotal = o.MaxQueuedBytesTotal
 }
 
-// listenerConfig returns the settings of the listeners.
 func (o *Options) listenerConfig(log *zap.Logger) listener.Config {
 	return listener.Config{
 		Log: log, MQTTAddr: o.MQTTAddr, UnixSocket: o.UnixSocket, MQTTS: o.MQTTS, MQTTSAddr: o.MQTTSAddr, QUIC: o.QUIC, QUICAddr: o.QUICAddr,

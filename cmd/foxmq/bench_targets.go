@@ -20,13 +20,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// The names of the FoxMQ targets.
 const (
 	targetOne  = "one"
 	targetFour = "four"
 )
 
-// runningTarget returns a target for a broker that is already running.
 func runningTarget(addrs []string) bench.Target {
 	return bench.Target{
 		Name: strings.Join(addrs, ","),

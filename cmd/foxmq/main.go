@@ -18,7 +18,6 @@ import (
 // version is set by the linker. If it is empty, the module's version is used.
 var version string
 
-// The exit codes.
 const (
 	exitOK        = 0 // the command succeeded, or was stopped on request
 	exitFailed    = 1 // the command failed

@@ -16,7 +16,6 @@ func newTable(w io.Writer, header string) *tabwriter.Writer {
 	return t
 }
 
-// writeIndented writes a value as indented JSON.
 func writeIndented(w io.Writer, v any) error {
 	out := json.NewEncoder(w)
 	out.SetIndent("", "  ")

@@ -16,13 +16,11 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// isTerminal reports whether a reader or writer is a terminal.
 func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// progressEvery is how often progress is shown.
 const progressEvery = 250 * time.Millisecond
 
 // withProgress calls work(). If w is a terminal, it meanwhile shows the result of text() in one line that it keeps updating.
@@ -101,7 +99,6 @@ func showRates(w io.Writer, work func(*rates) error) error {
 	return work(r)
 }
 
-// watchEvery is how often watch calls show.
 const watchEvery = time.Second
 
 // watch calls show repeatedly until the command is interrupted. On a terminal it clears the screen each time.

@@ -114,7 +114,6 @@ func listClusterUsers(asJSON *bool) adminFunc {
 	}
 }
 
-// clusterUsers asks a node for the users of the cluster.
 func clusterUsers(ctx context.Context, node *adminClient) ([]admin.User, error) {
 	all := []admin.User{}
 	for after := ""; ; after = all[len(all)-1].Name {

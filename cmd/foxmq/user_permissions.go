@@ -90,7 +90,6 @@ func (r *aclRule) String() string {
 	return s
 }
 
-// describePermissions summarizes the permissions of a user of the cluster.
 func describePermissions(u *admin.User) (string, error) {
 	var rights []aclRule
 	if len(u.ACL) > 0 {

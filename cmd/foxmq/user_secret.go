@@ -105,7 +105,6 @@ func (f *secretFlags) hashFor(c *console, args []string) (secret, hash string, e
 	return "", users.Hash([]byte(password)), nil
 }
 
-// printSecret prints a secret, if there is one.
 func printSecret(cmd *cobra.Command, secret string) error {
 	if secret == "" {
 		return nil

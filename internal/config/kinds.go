@@ -120,7 +120,6 @@ func parseRetention(s string) (any, error) {
 	return s, err
 }
 
-// parseFilters reads topic filters.
 func parseFilters(s string) (any, error) {
 	all := splitList(s)
 	for _, part := range all {

@@ -165,7 +165,6 @@ func UnknownVariables(flags *pflag.FlagSet, environ []string, others ...string) 
 
 const helpHint = "foxmq run --help lists the settings"
 
-// names returns the names of all flags.
 func names(flags *pflag.FlagSet) (all []string) {
 	flags.VisitAll(func(f *pflag.Flag) { all = append(all, f.Name) })
 	return all

@@ -32,7 +32,6 @@ func (h *histogram) add(d time.Duration) {
 	h.total++
 }
 
-// merge adds the counts of o.
 func (h *histogram) merge(o *histogram) {
 	for i, n := range o.counts {
 		h.counts[i] += n

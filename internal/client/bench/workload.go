@@ -55,7 +55,6 @@ func (w *Workload) copies() int {
 // topic returns the topic of publisher i, below the run's unique prefix.
 func (w *Workload) topic(prefix string, i int) string { return prefix + strconv.Itoa(i) }
 
-// filter returns the topic filter of subscriber i.
 func (w *Workload) filter(prefix string, i int) string {
 	if w.paired() {
 		return w.topic(prefix, i)
