@@ -13,7 +13,7 @@ import (
 )
 
 // format appends one entry, including its newline.
-type format func(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error)
+type format func(dst []byte, e *zapcore.Entry, fields []zapcore.Field) []byte
 
 func formatter(name string, colour bool) format {
 	p := paint(colour)
@@ -48,49 +48,40 @@ var fieldsEncoder = zapcore.NewJSONEncoder(zapcore.EncoderConfig{
 })
 
 // appendJSON writes one object per line, with the message as the first field.
-func appendJSON(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error) {
+func appendJSON(dst []byte, e *zapcore.Entry, fields []zapcore.Field) []byte {
 	all := append([]zapcore.Field{zap.String("message", e.Message)}, fields...)
-	encoded, err := fieldsEncoder.EncodeEntry(zapcore.Entry{}, all)
-	if err != nil {
-		return nil, fmt.Errorf("encode log entry: %w", err)
-	}
+	encoded, _ := fieldsEncoder.EncodeEntry(zapcore.Entry{}, all) // cannot fail: a field's error becomes another field
 	defer encoded.Free()
-	name, err := json.Marshal(target(e.LoggerName))
-	if err != nil {
-		return nil, fmt.Errorf("encode log target: %w", err)
-	}
-	dst = fmt.Appendf(dst, `{"timestamp":%q,"level":%q,"fields":`, timestamp(e.Time), levelName(e.Level))
-	dst = append(dst, encoded.Bytes()...)
-	dst = append(dst, `,"target":`...)
-	dst = append(dst, name...)
-	return append(dst, "}\n"...), nil
+	name, _ := json.Marshal(target(e.LoggerName)) // cannot fail for a string
+	const line = `{"timestamp":%q,"level":%q,"fields":%s,"target":%s}` + "\n"
+	return fmt.Appendf(dst, line, timestamp(e.Time), levelName(e.Level), encoded.Bytes(), name)
 }
 
 // paint writes the human-readable formats. Its value says whether to use colours.
 type paint bool
 
 // appendFull writes, for example: 2024-04-12T23:14:00Z INFO foxmq::mqtt::broker: listening for connections listen_addr=0.0.0.0:1883
-func (p paint) appendFull(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error) {
+func (p paint) appendFull(dst []byte, e *zapcore.Entry, fields []zapcore.Field) []byte {
 	dst = p.append(dst, dim, timestamp(e.Time)+" ")
 	dst = p.appendLevel(dst, e.Level)
 	dst = p.append(dst, dim, target(e.LoggerName)+": ")
 	dst = append(dst, printable(e.Message)...)
-	return append(p.appendFields(dst, " ", "=", fields), '\n'), nil
+	return append(p.appendFields(dst, " ", "=", fields), '\n')
 }
 
 // appendCompact writes, for example: 23:14:00 INFO listening for connections listen_addr=0.0.0.0:1883
-func (p paint) appendCompact(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error) {
+func (p paint) appendCompact(dst []byte, e *zapcore.Entry, fields []zapcore.Field) []byte {
 	dst = p.append(dst, dim, e.Time.UTC().Format(time.TimeOnly)+" ")
 	dst = p.appendLevel(dst, e.Level)
 	dst = append(dst, printable(e.Message)...)
-	return append(p.appendFields(dst, " ", "=", fields), '\n'), nil
+	return append(p.appendFields(dst, " ", "=", fields), '\n')
 }
 
 // appendPretty writes the full format with each field on a line of its own.
-func (p paint) appendPretty(dst []byte, e *zapcore.Entry, fields []zapcore.Field) ([]byte, error) {
-	dst, _ = p.appendFull(dst, e, nil)
+func (p paint) appendPretty(dst []byte, e *zapcore.Entry, fields []zapcore.Field) []byte {
+	dst = p.appendFull(dst, e, nil)
 	dst = p.appendFields(dst[:len(dst)-1], "\n    ", ": ", fields)
-	return append(dst, '\n'), nil
+	return append(dst, '\n')
 }
 
 func (p paint) appendFields(dst []byte, before, between string, fields []zapcore.Field) []byte {

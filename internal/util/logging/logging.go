@@ -58,11 +58,7 @@ func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	for i := range all {
 		all[i] = RedactField(all[i])
 	}
-	entry, err := c.format(nil, &e, all)
-	if err != nil {
-		return err
-	}
-	_, err = c.out.Write(entry)
+	_, err := c.out.Write(c.format(nil, &e, all))
 	return err
 }
 
