@@ -48,11 +48,8 @@ func ReadAnnounced(r io.Reader, length, first int) ([]byte, error) {
 	}
 }
 
-// BlockWriter writes blocks through a buffer. After an error, every call returns that error.
-type BlockWriter struct {
-	to  *bufio.Writer
-	err error
-}
+// BlockWriter writes blocks through a buffer. The buffer keeps the first error, so every later call returns it.
+type BlockWriter struct{ to *bufio.Writer }
 
 // NewBlockWriter returns a BlockWriter with a buffer of 64 KiB.
 func NewBlockWriter(to io.Writer) *BlockWriter {
@@ -61,18 +58,15 @@ func NewBlockWriter(to io.Writer) *BlockWriter {
 
 // Number writes a number as an unsigned varint.
 func (w *BlockWriter) Number(v uint64) error {
-	if w.err == nil {
-		_, w.err = w.to.Write(binary.AppendUvarint(w.to.AvailableBuffer(), v))
-	}
-	return w.err
+	_, err := w.to.Write(binary.AppendUvarint(w.to.AvailableBuffer(), v))
+	return err
 }
 
 // Block writes a block.
 func (w *BlockWriter) Block(b []byte) error {
-	if w.Number(uint64(len(b))) == nil {
-		_, w.err = w.to.Write(b)
-	}
-	return w.err
+	_ = w.Number(uint64(len(b))) // the next call returns the error
+	_, err := w.to.Write(b)
+	return err
 }
 
 // Record writes a key and a value as two blocks.
@@ -88,12 +82,10 @@ func (w *BlockWriter) End() error {
 }
 
 // Flush flushes the buffer. If the destination is a bufio.Writer of 64 KiB or more, that Writer is the buffer, so it is flushed too.
-func (w *BlockWriter) Flush() error {
-	if w.err == nil {
-		w.err = w.to.Flush()
-	}
-	return w.err
-}
+func (w *BlockWriter) Flush() error { return w.to.Flush() }
 
 // Err returns the first write error, or nil.
-func (w *BlockWriter) Err() error { return w.err }
+func (w *BlockWriter) Err() error {
+	_, err := w.to.Write(nil)
+	return err
+}
