@@ -19,7 +19,6 @@ type refusedQuery struct {
 	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"the number of rows on a page"`
 }
 
-// Check validates the query.
 func (q *refusedQuery) Check() error {
 	if q.Name == "" {
 		return nil
@@ -37,7 +36,6 @@ func checkBridgeName(name string) error {
 
 type refusedAll struct{ bridgeName }
 
-// Check validates the path.
 func (in *refusedAll) Check() error { return checkBridgeName(in.Name) }
 
 type refusedOne struct {
@@ -45,7 +43,6 @@ type refusedOne struct {
 	ID string `path:"id" jsonschema:"the message's ID"`
 }
 
-// Check validates the path.
 func (in *refusedOne) Check() error {
 	if !topic.ValidName(in.ID) || strings.Contains(in.ID, "/") {
 		return errors.New("id: want the ID of a message that a bridge has set aside")

@@ -120,7 +120,6 @@ func routesIf(there bool, routes ...route) []route {
 // changes reports whether the route changes something.
 func (rt *route) changes() bool { return !strings.HasPrefix(rt.pattern, "GET ") }
 
-// Media types.
 const (
 	jsonMedia = "application/json"
 	textMedia = "text/plain; charset=utf-8"

@@ -86,7 +86,6 @@ func (g *segment) seek(index uint64) *scanner {
 	return c
 }
 
-// nextFrame returns the next frame.
 func (c *scanner) nextFrame() []byte {
 	if c.err != nil {
 		return nil

@@ -10,10 +10,9 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// bans gives the admin API access to the broker's bans.
+// bans gives the admin API access to the broker's bans. It implements admin.Bans.
 type bans struct{ *Parts }
 
-// List implements admin.Bans.
 func (b bans) List() []admin.Ban {
 	entries := b.Broker.Bans()
 	all := make([]admin.Ban, len(entries))
@@ -27,7 +26,6 @@ func (b bans) show(e *replica.BanEntry) admin.Ban {
 	return admin.Ban{Kind: e.Kind.String(), Value: e.Value, Reason: e.Reason, Node: e.Node, Until: b.Broker.BanEnds(e)}
 }
 
-// Add implements admin.Bans.
 func (b bans) Add(ctx context.Context, r admin.BanRequest) (admin.Ban, error) {
 	target, err := banTarget(r.Kind, r.Value)
 	if err == nil {
@@ -46,7 +44,6 @@ func (b bans) Add(ctx context.Context, r admin.BanRequest) (admin.Ban, error) {
 	return b.show(&e), nil
 }
 
-// Remove implements admin.Bans.
 func (b bans) Remove(ctx context.Context, kind, value string) error {
 	target, err := banTarget(kind, value)
 	if err != nil {

@@ -23,10 +23,9 @@ func (p *Parts) MemberList() *membership.List {
 // Alone reports whether the node has no address book, and its cluster has never had another member.
 func (p *Parts) Alone() bool { return p.ID.Alone && p.Node.Node().List().Number == 1 }
 
-// changes lets the admin API approve the next list of members.
+// changes lets the admin API approve the next list of members. It implements admin.Changes.
 type changes struct{ *Parts }
 
-// Book implements admin.Changes.
 func (c changes) Book() (admin.Book, error) {
 	book := identity.BookOf(c.ID.Founding, c.MemberList())
 	if c.Alone() {
@@ -40,7 +39,6 @@ func (c changes) Book() (admin.Book, error) {
 	}, err
 }
 
-// Approve implements admin.Changes.
 func (c changes) Approve(ctx context.Context, text string, lasts time.Duration) error {
 	book, err := addressbook.Parse("address_book", []byte(text))
 	switch {
@@ -52,7 +50,6 @@ func (c changes) Approve(ctx context.Context, text string, lasts time.Duration) 
 	return changeError(c.Node.Approve(ctx, identity.ListOf(book), lasts))
 }
 
-// Withdraw implements admin.Changes.
 func (c changes) Withdraw(ctx context.Context) error {
 	return changeError(c.Node.Approve(ctx, nil, 0))
 }

@@ -13,10 +13,9 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// clusterUsers gives the admin API access to the users of the cluster.
+// clusterUsers gives the admin API access to the users of the cluster. It implements admin.Users.
 type clusterUsers struct{ store *replicated.Store }
 
-// List implements admin.Users.
 func (c clusterUsers) List(after string) admin.UserList {
 	page, more := c.store.List(after)
 	list := admin.UserList{Users: make([]admin.User, len(page)), More: more}
@@ -33,7 +32,6 @@ func (c clusterUsers) show(name string, u *replicated.User) admin.User {
 	}
 }
 
-// Add implements admin.Users.
 func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, error) {
 	var u replicated.User
 	secret, err := applyRequest(&u, &request)
@@ -45,7 +43,6 @@ func (c clusterUsers) Add(ctx context.Context, request admin.User) (admin.User, 
 	return added, userError(err)
 }
 
-// Change implements admin.Users.
 func (c clusterUsers) Change(ctx context.Context, name string, change func(*admin.User) error) (admin.User, error) {
 	var changed admin.User
 	err := c.store.Change(ctx, name, func(u *replicated.User) error {
@@ -61,7 +58,6 @@ func (c clusterUsers) Change(ctx context.Context, name string, change func(*admi
 	return changed, userError(err)
 }
 
-// Remove implements admin.Users.
 func (c clusterUsers) Remove(ctx context.Context, name string) error {
 	return userError(c.store.Remove(ctx, name))
 }

@@ -54,7 +54,6 @@ func NewCollector(of func() Status) prometheus.Collector {
 	}
 }
 
-// Describe implements prometheus.Collector.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	to <- c.build
 	to <- c.wrong
@@ -63,7 +62,6 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector.
 func (c *collector) Collect(to chan<- prometheus.Metric) {
 	s := c.status()
 	to <- prometheus.MustNewConstMetric(c.build, prometheus.GaugeValue, 1, s.Version)
@@ -148,7 +146,6 @@ func columns(t reflect.Type, table []metric, labels ...string) []column {
 	return all
 }
 
-// number returns a field's value as a number.
 func number(v reflect.Value) float64 {
 	switch is := v.Interface().(type) {
 	case time.Duration:

@@ -29,7 +29,6 @@ var uptimeID = sync.OnceValue(func() string {
 	return boot + namespace
 })
 
-// readMachine reads this machine's clocks.
 func readMachine() Moment {
 	now := Moment{Wall: time.Now().UnixNano()}
 	var uptime unix.Timespec
