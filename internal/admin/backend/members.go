@@ -55,11 +55,8 @@ func (c changes) Withdraw(ctx context.Context) error {
 }
 
 func changeError(err error) error {
-	switch {
-	case errors.Is(err, node.ErrLevel):
+	if err == nil || errors.Is(err, node.ErrLevel) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, node.ErrStopped) {
 		return admin.LevelError(err)
-	case err == nil, errors.Is(err, context.DeadlineExceeded), errors.Is(err, node.ErrStopped):
-		return err
 	}
 	return fmt.Errorf("%w: %w", admin.ErrNoChange, err)
 }
