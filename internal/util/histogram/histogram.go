@@ -1,4 +1,4 @@
-// Package histogram counts durations. All histograms have the same buckets, so they can be added across nodes and subtracted across time.
+// Package histogram counts durations. All histograms have the same buckets, so an earlier reading can be subtracted from a later one.
 package histogram
 
 import (
@@ -22,15 +22,6 @@ var bounds = func() (all [buckets]time.Duration) {
 type Histogram struct {
 	Counts  [buckets + 1]uint64 `json:"counts" jsonschema:"durations per bucket (not cumulative): up to 10, 15, 20, 30, 50, 70, 100, 150 µs and so on to 10 s, and longer"`
 	Seconds float64             `json:"seconds" jsonschema:"the sum of all durations"`
-}
-
-// Add returns the sum of two histograms.
-func (h Histogram) Add(other Histogram) Histogram {
-	for i, n := range other.Counts {
-		h.Counts[i] += n
-	}
-	h.Seconds += other.Seconds
-	return h
 }
 
 // Sub returns what was counted since an earlier reading. If counting has restarted meanwhile, it returns h.

@@ -43,8 +43,8 @@ func TestQuantile(t *testing.T) {
 
 func TestArithmetic(t *testing.T) {
 	a, b, both := of(time.Second), of(250*ms, time.Second), of(time.Second, 250*ms, time.Second)
-	if a.Add(b) != both || both.Sub(a) != b {
-		t.Errorf("sum %v, difference %v", a.Add(b), both.Sub(a))
+	if both.Sub(a) != b {
+		t.Errorf("difference %v", both.Sub(a))
 	}
 	if a.Sub(both) != a {
 		t.Errorf("after a restart: %v", a.Sub(both))
