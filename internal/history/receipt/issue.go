@@ -112,12 +112,11 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	r = &Receipt{Detached: q.Detached && len(e.Items[at].Payload) > 0, Index: q.Index, Entry: *e, Item: uint64(at), Items: uint64(len(e.Items))}
 	r.Entry.Items = []leaf.Item{e.Items[at]}
 	var h leaf.Hasher
-	r.ItemPath, err = merkle.Prove(func(n merkle.Node) (merkle.Hash, bool) {
-		if n.Height > 0 {
-			return merkle.Hash{}, false
-		}
-		return h.Item(&e.Items[n.Number]), true
-	}, r.Item, r.Items)
+	items := make([]merkle.Hash, len(e.Items))
+	for i := range items {
+		items[i] = h.Item(&e.Items[i])
+	}
+	r.ItemPath, err = merkle.Prove(merkle.Leaves(items), r.Item, r.Items)
 	return r, err
 }
 
