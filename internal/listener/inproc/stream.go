@@ -21,7 +21,6 @@ type stream struct {
 	closed  bool      // the reader has closed; guarded by mu
 	readBy  deadline  // guarded by mu
 	writeBy deadline  // guarded by mu
-	waiters int       // goroutines blocked in the method wait; guarded by mu
 }
 
 func newStream() *stream {
@@ -57,7 +56,7 @@ func (s *stream) take(p []byte) int {
 	if s.start == len(s.buf) {
 		s.buf, s.start = s.buf[:0], 0
 	}
-	s.signal()
+	s.change.Broadcast()
 	return n
 }
 
@@ -95,22 +94,13 @@ func (s *stream) put(p []byte) {
 		s.start = 0
 	}
 	s.buf = append(s.buf, p...)
-	s.signal()
+	s.change.Broadcast()
 }
 
 // wait waits until something has changed or the deadline may have passed; mu is held.
 func (s *stream) wait(d *deadline) {
 	d.arm(s)
-	s.waiters++
 	s.change.Wait()
-	s.waiters--
-}
-
-// signal wakes all waiting goroutines; mu is held.
-func (s *stream) signal() {
-	if s.waiters > 0 {
-		s.change.Broadcast()
-	}
 }
 
 // closeWriter ends the stream. The reader gets the buffered data, and then io.EOF.
@@ -119,7 +109,7 @@ func (s *stream) closeWriter() {
 	defer s.mu.Unlock()
 	s.ended = true
 	s.writeBy.disarm()
-	s.signal()
+	s.change.Broadcast()
 }
 
 // closeReader discards the buffered data.
@@ -129,21 +119,15 @@ func (s *stream) closeReader() {
 	s.closed = true
 	s.buf, s.start = nil, 0
 	s.readBy.disarm()
-	s.signal()
+	s.change.Broadcast()
 }
 
-func (s *stream) setReadDeadline(t time.Time) {
+// setDeadline sets d, which is s.readBy or s.writeBy.
+func (s *stream) setDeadline(d *deadline, t time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.readBy.at = t
-	s.signal()
-}
-
-func (s *stream) setWriteDeadline(t time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.writeBy.at = t
-	s.signal()
+	d.at = t
+	s.change.Broadcast()
 }
 
 // deadline is a read or write deadline. Most deadlines are extended long before they pass, so setting one does not touch a timer. The
@@ -170,7 +154,7 @@ func (d *deadline) arm(s *stream) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		d.fires = time.Time{}
-		s.signal()
+		s.change.Broadcast()
 	})
 }
 
