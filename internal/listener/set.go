@@ -190,12 +190,9 @@ func (s *Set) openWeb(what, name, addr string, certificates *Certificates) error
 		Silent: s.cfg.Silent,
 	})
 	s.websockets = append(s.websockets, web)
-	s.open = append(s.open, s.cfg.Guard.Listen(web, isForwarded))
+	s.open = append(s.open, s.cfg.Guard.Listen(web, func(conn net.Conn) bool { return conn.(*websocket.Conn).Forwarded() }))
 	return nil
 }
-
-// isForwarded reports whether a trusted proxy has supplied the connection's remote address.
-func isForwarded(conn net.Conn) bool { return conn.(*websocket.Conn).Forwarded() }
 
 func (s *Set) openUnix() error {
 	l, err := ListenUnix(s.cfg.UnixSocket)

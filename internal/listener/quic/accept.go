@@ -108,7 +108,7 @@ func (l *Listener) handOver(conn *quic.Conn) error {
 	if err != nil {
 		return err
 	}
-	c := &Conn{conn: conn, stream: stream}
+	c := &Conn{conn: conn, Stream: stream}
 	if l.config.ClientName != nil {
 		c.name = l.config.ClientName(conn.ConnectionState().TLS)
 	}

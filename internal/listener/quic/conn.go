@@ -20,30 +20,28 @@ const (
 // maxAckDelay is how long a client may delay an acknowledgement (RFC 9000 §18.2).
 const maxAckDelay = 25 * time.Millisecond
 
-// Conn is the only stream of a QUIC connection, as a net.Conn.
+// Conn is the only stream of a QUIC connection, as a net.Conn. Write returns when the data has been passed to the network, except for a
+// small remainder that may stay buffered. A write deadline also applies to a Write in progress.
 type Conn struct {
+	*quic.Stream
 	conn        *quic.Conn
-	stream      *quic.Stream
 	name        string
 	writeClosed atomic.Bool // CloseWrite was called
 }
 
 // Read implements net.Conn. It returns io.EOF when the client has closed its side of the stream, or the connection.
 func (c *Conn) Read(p []byte) (int, error) {
-	n, err := c.stream.Read(p)
+	n, err := c.Stream.Read(p)
 	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.Remote {
 		err = io.EOF
 	}
 	return n, err
 }
 
-// Write implements net.Conn. It returns when p has been passed to the network, except for a small remainder that may stay buffered.
-func (c *Conn) Write(p []byte) (int, error) { return c.stream.Write(p) }
-
 // CloseWrite closes the sending side. It must not be called during a Write.
 func (c *Conn) CloseWrite() error {
 	c.writeClosed.Store(true)
-	return c.stream.Close()
+	return c.Stream.Close()
 }
 
 // Close implements net.Conn. It ends the connection at once, and written data may be lost. If CloseWrite was called first, the connection
@@ -52,7 +50,7 @@ func (c *Conn) Close() error {
 	if !c.writeClosed.Load() {
 		return c.hangUp()
 	}
-	c.stream.CancelRead(codeNormal)
+	c.CancelRead(codeNormal)
 	if c.conn.Context().Err() == nil {
 		time.AfterFunc(c.linger(), func() { _ = c.hangUp() })
 	}
@@ -77,12 +75,3 @@ func (c *Conn) LocalAddr() net.Addr { return c.conn.LocalAddr() }
 
 // RemoteAddr implements net.Conn. It returns the client's present address, which may change.
 func (c *Conn) RemoteAddr() net.Addr { return c.conn.RemoteAddr() }
-
-// SetDeadline implements net.Conn.
-func (c *Conn) SetDeadline(t time.Time) error { return c.stream.SetDeadline(t) }
-
-// SetReadDeadline implements net.Conn.
-func (c *Conn) SetReadDeadline(t time.Time) error { return c.stream.SetReadDeadline(t) }
-
-// SetWriteDeadline implements net.Conn. It also applies to a Write in progress.
-func (c *Conn) SetWriteDeadline(t time.Time) error { return c.stream.SetWriteDeadline(t) }

@@ -43,7 +43,7 @@ func open(ctx context.Context, from *quic.Transport, to net.Addr, config *tls.Co
 		return nil, err
 	}
 	stream, err := conn.OpenStream()
-	return &Conn{conn: conn, stream: stream}, err
+	return &Conn{conn: conn, Stream: stream}, err
 }
 
 // clientTLS returns a copy of c, which may be nil, for MQTT over QUIC to that address.

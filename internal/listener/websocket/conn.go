@@ -125,7 +125,12 @@ func (c *Conn) SetDeadline(t time.Time) error {
 }
 
 // SetWriteDeadline implements net.Conn. It also applies to a Write in progress.
-func (c *Conn) SetWriteDeadline(t time.Time) error { return c.keepWriteDeadline(t) }
+func (c *Conn) SetWriteDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.deadline = t
+	return c.Conn.SetWriteDeadline(t)
+}
 
 // deadlineConn is the connection below a Conn, which gorilla/websocket uses. That library sets its own deadline for control frames, such as
 // a pong, and clears it before data frames. deadlineConn then restores the deadline of the Conn.
@@ -156,13 +161,6 @@ func (s *deadlineConn) RemoteAddr() net.Addr {
 
 // Forwarded reports whether RemoteAddr comes from a trusted proxy.
 func (s *deadlineConn) Forwarded() bool { return s.client != nil }
-
-func (s *deadlineConn) keepWriteDeadline(t time.Time) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.deadline = t
-	return s.Conn.SetWriteDeadline(t)
-}
 
 // hijacker wraps the connection in a deadlineConn when gorilla/websocket takes it over from net/http.
 type hijacker struct {

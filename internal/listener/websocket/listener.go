@@ -52,14 +52,14 @@ type Config struct {
 
 // Listener is a net.Listener for WebSockets.
 type Listener struct {
-	inner    net.Listener
-	config   Config
-	server   http.Server
-	upgrader websocket.Upgrader
-	accepted chan net.Conn
-	open     context.Context // is cancelled by Close
-	end      context.CancelFunc
-	close    sync.Once
+	net.Listener // the wrapped listener
+	config       Config
+	server       http.Server
+	upgrader     websocket.Upgrader
+	accepted     chan net.Conn
+	open         context.Context // is cancelled by Close
+	end          context.CancelFunc
+	close        sync.Once
 
 	waiting    atomic.Int64   // connections not upgraded yet
 	refused    atomic.Uint64  // connections that ended without an upgrade
@@ -84,7 +84,7 @@ func New(inner net.Listener, config Config) *Listener {
 	if config.Silent == nil {
 		config.Silent = func() bool { return false }
 	}
-	l := &Listener{inner: mutedListener{inner, config.Silent}, config: config, accepted: make(chan net.Conn)}
+	l := &Listener{Listener: mutedListener{inner, config.Silent}, config: config, accepted: make(chan net.Conn)}
 	l.open, l.end = context.WithCancel(context.Background())
 	l.upgrader = websocket.Upgrader{CheckOrigin: l.allowsOrigin, HandshakeTimeout: config.HandshakeTimeout}
 	l.server = http.Server{
@@ -105,7 +105,7 @@ func New(inner net.Listener, config Config) *Listener {
 // called once and closes the listener.
 func (l *Listener) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
-	err := l.server.Serve(l.inner)
+	err := l.server.Serve(l.Listener)
 	asked := l.open.Err() != nil
 	_ = l.Close()
 	_ = l.server.Close()
@@ -131,13 +131,10 @@ func (l *Listener) Close() error {
 	err := net.ErrClosed
 	l.close.Do(func() {
 		l.end()
-		err = l.inner.Close()
+		err = l.Listener.Close()
 	})
 	return err
 }
-
-// Addr implements net.Listener.
-func (l *Listener) Addr() net.Addr { return l.inner.Addr() }
 
 // track counts the connections that are not upgraded yet, and the goroutines of the HTTP server. http.Server.Serve calls track for new
 // connections on its own goroutine, so none is counted after Serve has returned.
