@@ -2,6 +2,7 @@ package listener
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -184,11 +185,8 @@ func (o *Generated) renew(now time.Time) bool {
 // tls returns the TLS configuration with the present certificates.
 func (o *Generated) tls(authorities *x509.CertPool) *tls.Config {
 	selfSigned, issued, names := o.selfSigned, o.issued, o.config.Names
-	switch {
-	case selfSigned == nil:
-		return tlsutil.Server(*issued, authorities)
-	case issued == nil:
-		return tlsutil.Server(*selfSigned, authorities)
+	if selfSigned == nil || issued == nil {
+		return tlsutil.Server(*cmp.Or(selfSigned, issued), authorities)
 	}
 	config := tlsutil.Server(*selfSigned, authorities)
 	config.Certificates = nil // so that GetCertificate is also called for clients that name no server

@@ -56,7 +56,7 @@ type bans struct {
 func (b *bans) add(who netip.Prefix, now, until time.Time) {
 	b.expire(now)
 	if len(b.order) >= maxBans {
-		b.drop(1)
+		b.dropOldest()
 	}
 	b.until[who] = until
 	b.order = append(b.order, who)
@@ -74,21 +74,15 @@ func (b *bans) len(now time.Time) int {
 	return len(b.order)
 }
 
-// expire drops expired bans.
 func (b *bans) expire(now time.Time) {
-	over := 0
-	for over < len(b.order) && !b.until[b.order[over]].After(now) {
-		over++
+	for len(b.order) > 0 && !b.until[b.order[0]].After(now) {
+		b.dropOldest()
 	}
-	b.drop(over)
 }
 
-// drop drops the n oldest bans.
-func (b *bans) drop(n int) {
-	for _, who := range b.order[:n] {
-		delete(b.until, who)
-	}
-	if b.order = b.order[n:]; len(b.order) == 0 {
+func (b *bans) dropOldest() {
+	delete(b.until, b.order[0])
+	if b.order = b.order[1:]; len(b.order) == 0 {
 		b.order = nil
 	}
 }
