@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -24,7 +25,7 @@ var (
 type authenticator struct {
 	queue      *loginQueue
 	processors *processors
-	successes  *successes
+	successes  *Recent[struct{}]
 	failures   failures
 	checks     sync.Map // the checks that wait or run: *sharedCheck by checkKey
 	seed       maphash.Seed
@@ -43,7 +44,7 @@ func newAuthenticator() *authenticator {
 		queue:      newLoginQueue(processors.always),
 		processors: processors,
 		noSecret:   noSecret,
-		successes:  newSuccesses(),
+		successes:  NewRecent[struct{}](maxRemembered),
 		failures:   failures{from: map[netip.Addr]*offender{}},
 		seed:       maphash.MakeSeed(),
 	}
@@ -54,7 +55,7 @@ type Login struct {
 	store  *Store
 	user   string
 	hash   *passwords.Hash
-	digest loginDigest
+	digest Digest
 }
 
 // Stands reports whether the same password would still be accepted.
@@ -66,7 +67,7 @@ func (l *Login) Stands() bool {
 // Leave is called when the connection ends. It remembers the login, so that the password need not be hashed if the user soon returns.
 func (l *Login) Leave() {
 	if l.Stands() {
-		l.store.auth.successes.remember(l.digest)
+		l.store.auth.remember(l.digest)
 	}
 }
 
@@ -86,7 +87,7 @@ func (l *authenticator) decoy(a *accounts, user string) *passwords.Hash {
 // has a secret, has a password or does not exist: one quick check, and one slow check after waiting in the queue.
 func (l *authenticator) verify(
 	ctx context.Context, a *accounts, from netip.Addr, user string, h *passwords.Hash, known bool, password []byte,
-) (loginDigest, error) {
+) (Digest, error) {
 	from = fair.Host(from)
 	quick := l.noSecret
 	if known && h.OfSecret() {
@@ -95,30 +96,49 @@ func (l *authenticator) verify(
 	if h == nil || h.OfSecret() {
 		h, known = l.decoy(a, user), false
 	}
-	var p loginDigest
+	var p Digest
 	if h != nil {
-		if p = l.successes.digest(user, h, password); known && l.successes.recall(p) {
+		if p = l.successes.Digest([]byte(user), []byte(h.String()), password); known && l.recall(p) {
 			return p, nil
 		}
 	}
 	if quick.Matches(password) {
-		return loginDigest{}, nil // there is nothing to remember
+		return Digest{}, nil // there is nothing to remember
 	}
 	if h == nil {
-		return loginDigest{}, l.fail(ctx, from)
+		return Digest{}, l.fail(ctx, from)
 	}
 	right, err := l.checkOnce(ctx, from, p, h, password)
 	switch {
 	case err != nil:
 		l.counters.refused.Add(1)
-		return loginDigest{}, err
+		return Digest{}, err
 	case !right || !known:
 		l.queue.setSpare(l.processors.spareAfter(false))
-		return loginDigest{}, l.fail(ctx, from)
+		return Digest{}, l.fail(ctx, from)
 	}
 	l.queue.setSpare(l.processors.spareAfter(true))
-	l.successes.remember(p)
+	l.remember(p)
 	return p, nil
+}
+
+// How long a successful login is remembered after its last use, and how many logins are remembered.
+const (
+	rememberFor   = 10 * time.Minute
+	maxRemembered = 1 << 17
+)
+
+func (l *authenticator) remember(p Digest) {
+	l.successes.Put(p, struct{}{}, time.Now().Add(rememberFor+time.Nanosecond)) // the end of rememberFor still counts
+}
+
+// recall reports whether the login is remembered, and if so extends its expiry.
+func (l *authenticator) recall(p Digest) bool {
+	_, ok := l.successes.Get(p)
+	if ok {
+		l.remember(p)
+	}
+	return ok
 }
 
 // fail counts a failed login, waits if the address has too many failures, and returns ErrWrong.
@@ -137,14 +157,14 @@ type sharedCheck struct {
 }
 
 type checkKey struct {
-	digest loginDigest
+	digest Digest
 	from   netip.Addr
 }
 
 // checkOnce runs one check for all simultaneous logins with the same credentials and address. If the login that runs the check is
 // cancelled, another one takes over.
 func (l *authenticator) checkOnce(
-	ctx context.Context, from netip.Addr, p loginDigest, h *passwords.Hash, password []byte,
+	ctx context.Context, from netip.Addr, p Digest, h *passwords.Hash, password []byte,
 ) (right bool, err error) {
 	key, mine := checkKey{p, from}, &sharedCheck{done: make(chan struct{})}
 	for {
@@ -170,13 +190,13 @@ func (l *authenticator) checkOnce(
 }
 
 // check waits in the queue, and then computes the hash.
-func (l *authenticator) check(ctx context.Context, from netip.Addr, p loginDigest, h *passwords.Hash, password []byte) (right bool, err error) {
+func (l *authenticator) check(ctx context.Context, from netip.Addr, p Digest, h *passwords.Hash, password []byte) (right bool, err error) {
 	failed := l.failures.count(from)
 	if err := l.queue.enter(ctx, from, l.failures.allowance(from)); err != nil {
 		return false, err
 	}
 	defer l.queue.leave(from)
-	if l.successes.recall(p) { // the same login from another address has succeeded meanwhile
+	if l.recall(p) { // the same login from another address has succeeded meanwhile
 		return true, nil
 	}
 	if l.failures.count(from)-failed >= maxFailuresWhileWaiting {

@@ -237,11 +237,11 @@ func TestWhoWasConnectedIsRemembered(t *testing.T) {
 }
 
 func TestWhatIsRememberedIsBounded(t *testing.T) {
-	s := newSuccesses()
+	l := newAuthenticator()
 	for i := range maxRemembered + 10 {
-		s.remember(s.digest(strconv.Itoa(i), &passwords.Hash{}, nil))
+		l.remember(l.successes.Digest([]byte(strconv.Itoa(i))))
 	}
-	if n := len(s.until); n != maxRemembered {
+	if n := len(l.successes.all); n != maxRemembered {
 		t.Errorf("%d logins are remembered", n)
 	}
 }
@@ -349,7 +349,7 @@ func FuzzAccounts(f *testing.F) {
 }
 
 // authenticate checks the password of a user in the accounts, as Store.Authenticate does.
-func (l *authenticator) authenticate(ctx context.Context, a *accounts, from netip.Addr, user string, password []byte) (*passwords.Hash, loginDigest, error) {
+func (l *authenticator) authenticate(ctx context.Context, a *accounts, from netip.Addr, user string, password []byte) (*passwords.Hash, Digest, error) {
 	h := a.hashes[user]
 	p, err := l.verify(ctx, a, from, user, h, h != nil, password)
 	return h, p, err

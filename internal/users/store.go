@@ -130,7 +130,7 @@ func (s *Store) Check(
 		s.auth.foreign.Store(h)
 	}
 	p, err := s.auth.verify(ctx, s.accounts.Load(), from, user, h, known, password)
-	return func() { s.auth.successes.remember(p) }, err
+	return func() { s.auth.remember(p) }, err
 }
 
 // Stats has the counters of logins since Open.

@@ -87,9 +87,9 @@ func (m *managed) ignores(l *Login) bool {
 // ask returns the source's answer, from the cache if possible. The error is ErrWrong, or says why there is no answer.
 func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 	key := m.cache.key(l)
-	if a, ok := m.cache.recall(key); ok {
+	if g, ok := m.cache.Get(key); ok {
 		m.cached.Add(1)
-		return a, nil
+		return answer{grant: g}, nil
 	}
 	g, err := m.request(ctx, l, m.source.Ask)
 	if err == nil {
@@ -120,9 +120,7 @@ func (m *managed) ask(ctx context.Context, l *Login) (answer, error) {
 	if m.problem.Swap(nil) != nil {
 		m.log.Info("user source answers again", zap.String("source", m.name))
 	}
-	a := m.cache.answer(key, g)
-	a.unknown = unknown
-	return a, err
+	return m.cache.answer(key, g, unknown), err
 }
 
 // logRefusal logs why the source has not admitted a client, if the error has a reason.
