@@ -80,8 +80,8 @@ func (m *managed) status() Status {
 
 // ignores reports whether the source must be skipped, because the login is anonymous and the source admits no anonymous clients.
 func (m *managed) ignores(l *Login) bool {
-	a, ok := m.source.(interface{ admitsAnonymous() bool })
-	return l.User == "" && len(l.Password) == 0 && (!ok || !a.admitsAnonymous())
+	a, ok := m.source.(*mosquittoSource)
+	return l.User == "" && len(l.Password) == 0 && (!ok || !a.anonymous)
 }
 
 // ask returns the source's answer, from the cache if possible. The error is ErrWrong, or says why there is no answer.

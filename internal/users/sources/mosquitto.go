@@ -18,7 +18,7 @@ type mosquittoTable struct {
 	AllowAnonymous bool              `toml:"allow-anonymous"` // admit clients without a name; ACL lines before any "user" line apply
 }
 
-// mosquittoSource checks logins against Mosquitto's password file and ACL file.
+// mosquittoSource checks logins against Mosquitto's password file and ACL file. Changes of the files also apply to connected clients.
 type mosquittoSource struct {
 	files     *mosquitto.Files
 	anonymous bool
@@ -37,8 +37,6 @@ func newMosquitto(t *table, c *mosquittoTable) (_ Source, err error) {
 	}
 	return &mosquittoSource{files, c.AllowAnonymous}, nil
 }
-
-func (m *mosquittoSource) admitsAnonymous() bool { return m.anonymous }
 
 // Rights implements Directory.
 func (m *mosquittoSource) Rights(ctx context.Context, l *Login) (*Grant, error) {
@@ -59,7 +57,8 @@ func (m *mosquittoSource) Ask(ctx context.Context, l *Login) (*Grant, error) {
 	return m.recheck(l, h)
 }
 
-// recheck implements fileBased. A user in the file who has shown a certificate needs no password.
+// recheck decides a login by the files' current content, with the errors of Source.Ask. The client's password was verified earlier against
+// proven, which is nil if no password was needed. A user in the file who has shown a certificate needs no password.
 func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, error) {
 	h, listed, known := m.files.User(l.User)
 	switch {
@@ -72,18 +71,7 @@ func (m *mosquittoSource) recheck(l *Login, proven *passwords.Hash) (*Grant, err
 	return &Grant{Rules: rules, Superuser: open, hash: proven}, nil
 }
 
-func (m *mosquittoSource) refresh(force bool) bool { return m.files.Refresh(force) }
-
-// fileBased is a source that reads its users from files on this machine. Changes of the files also apply to connected clients.
-type fileBased interface {
-	// refresh reads the files that have changed, or all if force is set, and reports whether there is new content.
-	refresh(force bool) bool
-	// recheck decides a login by the files' current content, with the errors of Source.Ask. The client's password was verified earlier against
-	// h; h is nil if no password was needed.
-	recheck(l *Login, h *passwords.Hash) (*Grant, error)
-}
-
-// Account is a client that has logged in through a fileBased source. It has the rights that the files currently give it. If the source has
+// Account is a client that has logged in through a mosquittoSource. It has the rights that the files currently give it. If the source has
 // been removed from the settings, the client keeps its last rights. The methods are safe for concurrent use.
 type Account struct {
 	users.Live
@@ -93,8 +81,6 @@ type Account struct {
 	login   Login  // without the password
 	hash    *passwords.Hash
 	rights  atomic.Pointer[rights]
-
-	mosquitto bool // the source is Mosquitto's files
 }
 
 // rights is a snapshot of an Account's permissions, and of whether its login is still valid (stands).
@@ -104,9 +90,9 @@ type rights struct {
 	rules   *users.Rules
 }
 
-// withAccount returns the grant with an Account added if the source is fileBased.
+// withAccount returns the grant with an Account added if the source is a mosquittoSource.
 func (s *Sources) withAccount(m *managed, l *Login, g *Grant) *Grant {
-	if _, ok := m.source.(fileBased); !ok {
+	if _, ok := m.source.(*mosquittoSource); !ok {
 		return g
 	}
 	a := &Account{
@@ -114,7 +100,6 @@ func (s *Sources) withAccount(m *managed, l *Login, g *Grant) *Grant {
 		login: Login{ClientID: l.ClientID, User: l.User, Certified: l.Certified, Address: l.Address},
 	}
 	a.Live = func(string) *users.Rules { return a.current().rules }
-	_, a.mosquitto = m.source.(*mosquittoSource)
 	nothing, _ := users.NewRules(nil, false)
 	a.rights.Store(&rights{changes: s.changes.Load() - 1, rules: nothing}) // marked as outdated, since the grant may be from the cache
 	followed := *g
@@ -130,7 +115,7 @@ func (a *Account) current() *rights {
 	}
 	r = &rights{changes, r.stands, r.rules}
 	for _, m := range a.sources.all() {
-		if l, ok := m.source.(fileBased); ok && m.name == a.source {
+		if l, ok := m.source.(*mosquittoSource); ok && m.name == a.source {
 			g, err := l.recheck(&a.login, a.hash)
 			if err == nil {
 				g, err = m.complete(g)
@@ -152,4 +137,4 @@ func (a *Account) Leave() {}
 
 // DropsDeniedWill reports whether a client that may not publish its will is admitted without the will, instead of being refused. Mosquitto
 // does so, and devices that were set up for it may rely on that.
-func (a *Account) DropsDeniedWill() bool { return a.mosquitto }
+func (a *Account) DropsDeniedWill() bool { return true }

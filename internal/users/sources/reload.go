@@ -35,8 +35,8 @@ func (s *Sources) Run(ctx context.Context, changed func()) error {
 	s.watcher.Run(ctx, func(force bool) {
 		again := s.file.Refresh(force)
 		for _, m := range s.all() {
-			if l, ok := m.source.(fileBased); ok {
-				again = l.refresh(force) || again
+			if l, ok := m.source.(*mosquittoSource); ok {
+				again = l.files.Refresh(force) || again
 			}
 		}
 		if again {

@@ -93,7 +93,7 @@ type Grant struct {
 	// Login replaces Rules for a user of the cluster.
 	Login *replicated.Login
 
-	hash *passwords.Hash // the hash that a fileBased source verified the password against; nil if no password was needed
+	hash *passwords.Hash // the hash that a mosquittoSource verified the password against; nil if no password was needed
 }
 
 // Sources are all sources of a node. A nil *Sources has none. The methods are safe for concurrent use.
