@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/spec"
@@ -87,10 +88,8 @@ func (o *owner) describe(s *Status) {
 
 // find returns the status of the named bridge, or the zero Status if it is not in the list.
 func find(all []Status, name string) Status {
-	for i := range all {
-		if all[i].Name == name {
-			return all[i]
-		}
+	if i := slices.IndexFunc(all, func(s Status) bool { return s.Name == name }); i >= 0 {
+		return all[i]
 	}
 	return Status{}
 }

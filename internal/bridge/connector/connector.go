@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -154,13 +155,7 @@ func Refused(outcome error) bool {
 func Finished(outcome error) bool { return outcome == nil || Refused(outcome) }
 
 // Unsent returns n outcomes that are all ErrUnsent, as the starting point for a Send.
-func Unsent(n int) []error {
-	outcomes := make([]error, n)
-	for i := range outcomes {
-		outcomes[i] = ErrUnsent
-	}
-	return outcomes
-}
+func Unsent(n int) []error { return slices.Repeat([]error{ErrUnsent}, n) }
 
 // PartialCommitter is a Conn with Traits.Commits whose Send may commit the records of some targets (Kafka topics, Redis streams) while
 // those of another wait. While an earlier record waits, Send's argument `through` is zero, and the connector stores a position for each

@@ -83,12 +83,10 @@ func (c *Conn) readMessage(p []byte) (int, error) {
 
 // netError converts a WebSocket error to the error that other connections return.
 func netError(err error) error {
-	var closed *websocket.CloseError
-	var network net.Error
-	switch {
-	case errors.As(err, &closed):
+	if _, closed := errors.AsType[*websocket.CloseError](err); closed {
 		return io.EOF
-	case errors.As(err, &network) && network.Timeout():
+	}
+	if network, ok := errors.AsType[net.Error](err); ok && network.Timeout() {
 		return os.ErrDeadlineExceeded
 	}
 	return err

@@ -2,7 +2,6 @@ package passwords
 
 import (
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -105,8 +104,7 @@ func newPlain(text, stored string) (*Hash, error) {
 		return nil, errors.New("the stored password is empty")
 	}
 	want := sha256.Sum256([]byte(stored))
-	return &Hash{text: text, weak: "plain", check: func(password []byte) bool {
-		got := sha256.Sum256(password)
-		return subtle.ConstantTimeCompare(got[:], want[:]) == 1
-	}}, nil
+	h := newDigest(text, "sha256", nil, nil, want[:])
+	h.weak = "plain"
+	return h, nil
 }

@@ -53,11 +53,7 @@ func newHTTP(t *table, c *httpTable) (_ Source, err error) {
 	if h.client, h.at, err = t.newClient(&c.Remote); err != nil {
 		return nil, err
 	}
-	switch h.method = strings.ToUpper(c.Method); h.method {
-	case "":
-		h.method = http.MethodPost
-	case http.MethodPost, http.MethodGet:
-	default:
+	if h.method = cmp.Or(strings.ToUpper(c.Method), http.MethodPost); h.method != http.MethodPost && h.method != http.MethodGet {
 		return nil, t.fail("method", `want "post" or "get"`)
 	}
 	if h.body == nil {

@@ -63,6 +63,7 @@ func (s *Sources) read(data []byte) error {
 	}
 	next, err := s.open(tables)
 	if err != nil {
+		closeAll(next)
 		return err
 	}
 	before := s.all()
@@ -82,13 +83,8 @@ func (s *Sources) read(data []byte) error {
 	return nil
 }
 
-// open makes the sources that tables describe.
+// open makes the sources that tables describe. With an error it returns those made so far, which the caller must close.
 func (s *Sources) open(tables []*table) (all []*managed, err error) {
-	defer func() {
-		if err != nil {
-			closeAll(all)
-		}
-	}()
 	for _, t := range tables {
 		t.log = s.log
 		m, err := t.build()

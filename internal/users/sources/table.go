@@ -95,10 +95,7 @@ func decoded[T any](open func(*table, *T) (Source, error)) func(*table) (Source,
 // fail returns an error about a key of the table, with its file and line.
 func (t *table) fail(key, format string, args ...any) error {
 	lines := tomlfile.Lines(t.data)
-	line := lines["source[0]."+key]
-	if line == 0 {
-		line = lines["source[0]"]
-	}
+	line := cmp.Or(lines["source[0]."+key], lines["source[0]"])
 	return &tomlfile.Error{File: t.file, Line: line, Err: fmt.Errorf("source: %s: %w", key, fmt.Errorf(format, args...))}
 }
 
