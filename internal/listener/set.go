@@ -287,7 +287,6 @@ func (s *Set) QUIC() *quic.Stats {
 	return new(s.quic.Stats())
 }
 
-// openQUIC opens the listener for MQTT over QUIC.
 func (s *Set) openQUIC() error {
 	// With the stateless reset key, a restarted node tells clients that their old connections are dead.
 	reset, err := tlsutil.Derive(s.cfg.Key, "foxmq mqtt stateless reset")

@@ -225,7 +225,6 @@ func (t *permit) setDeadline(d time.Time) {
 	}
 }
 
-// release releases the permit, if it is held.
 func (t *permit) release() {
 	if t.held {
 		t.held = false

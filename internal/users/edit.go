@@ -212,7 +212,6 @@ func rewrite(path, name string, change func(*document, lines), effect func(*acco
 	return replace(path, data)
 }
 
-// equal reports whether both have the same content.
 func (a *accounts) equal(other *accounts) bool {
 	return a.allowAnonymous == other.allowAnonymous && a.silentErrors == other.silentErrors &&
 		slices.Equal(a.names, other.names) && maps.Equal(a.limits, other.limits) &&

@@ -95,7 +95,6 @@ func (r *loginQueue) makeRoom(than *line) bool {
 	return true
 }
 
-// grantPermits gives the free permits to the next logins.
 func (r *loginQueue) grantPermits() {
 	for r.free > 0 && len(r.order) > 0 {
 		l := r.order[0]

@@ -82,7 +82,6 @@ func NewRules(list []Rule, open bool) (*Rules, error) {
 	return r, nil
 }
 
-// add appends a rule.
 func (r *Rules) add(one *Rule, origin int) error {
 	if !topic.ValidFilter(one.Filter) || strings.HasPrefix(one.Filter, "$share/") {
 		return fmt.Errorf("%q is not a topic filter", one.Filter)

@@ -60,7 +60,6 @@ func (g *Guard) enter(who netip.Prefix) bool {
 	return true
 }
 
-// leave stops counting a connection.
 func (g *Guard) leave(who netip.Prefix) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

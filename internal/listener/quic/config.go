@@ -53,7 +53,6 @@ type Config struct {
 	Log      *zap.Logger // nil: silent
 }
 
-// withDefaults returns a copy with defaults for zero fields.
 func (c Config) withDefaults() (Config, error) {
 	if c.TLS == nil {
 		return c, errors.New("listen for QUIC: no TLS configuration")

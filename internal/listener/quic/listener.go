@@ -101,7 +101,6 @@ func (l *Listener) begin() bool {
 	return l.running
 }
 
-// transport returns the QUIC transport of the socket.
 func (l *Listener) transport() *quic.Transport {
 	return &quic.Transport{
 		Conn:                l.socket,

@@ -32,7 +32,6 @@ import (
 // protocols has the supported subprotocols, the preferred one first [MQTT-6.0.0-4].
 var protocols = []string{"mqtt", "mqttv3.1"}
 
-// maxHeaderBytes limits the request headers.
 const maxHeaderBytes = 16 << 10
 
 // Config configures a Listener. Zero fields stand for their defaults.

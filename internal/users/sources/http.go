@@ -19,7 +19,6 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
-// httpTable has the settings of a source of type http.
 type httpTable struct {
 	Common
 	Remote
@@ -42,7 +41,6 @@ type httpSource struct {
 	log         *zap.Logger
 }
 
-// secretHeaders are headers whose values are secrets.
 var secretHeaders = []string{"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key"}
 
 // secretField matches the names of fields in which a service expects a credential.

@@ -33,7 +33,6 @@ type managed struct {
 	problem                                       atomic.Pointer[string] // why the last request got no answer; nil if it got one
 }
 
-// close closes the source's connections.
 func (m *managed) close() {
 	if c, ok := m.source.(interface{ Close() }); ok {
 		c.Close()

@@ -9,7 +9,6 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
-// mosquittoTable has the settings of a source of type mosquitto.
 type mosquittoTable struct {
 	Common
 	PasswordFile   string            `toml:"password-file"`

@@ -19,7 +19,6 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// redisTable has the settings of a source of type redis.
 type redisTable struct {
 	Common
 	Server

@@ -96,7 +96,6 @@ type profile struct {
 	Zone       any             `json:"zone_override"`     // used only in rules
 }
 
-// addTo gives a grant the rights of the profile.
 func (p *profile) addTo(g *Grant, l *Login) error {
 	who := &subject{Login: l, user: g.User}
 	who.attributes, _ = p.Attributes.(map[string]any)
@@ -110,7 +109,6 @@ func (p *profile) addTo(g *Grant, l *Login) error {
 	return nil
 }
 
-// isPositive reports whether a text is an integer above 0.
 func isPositive(text string) bool {
 	n, err := strconv.Atoi(text)
 	return err == nil && n > 0

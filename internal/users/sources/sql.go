@@ -170,7 +170,6 @@ func (t *table) query(key, text string, parameter func(n int) string, columns []
 	return q, nil
 }
 
-// run returns the rows of the result.
 func (q *query) run(ctx context.Context, conn *sql.Conn, l *Login) (all []fields, err error) {
 	values := make([]any, len(q.parameters))
 	for i, p := range q.parameters {
