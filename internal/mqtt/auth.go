@@ -20,21 +20,12 @@ func (d *decoder) auth() *Auth {
 		return p
 	}
 	p.Code = d.reason()
-	var user collector
-	d.properties(in(TypeAuth))
-	for d.next() {
-		switch d.prop.id {
-		case propAuthMethod:
-			p.AuthMethod = string(d.prop.data)
-		case propAuthData:
-			p.AuthData = orNil(d.prop.data)
-		case propReasonString:
-			p.ReasonString = string(d.prop.data)
-		case propUserProperty:
-			user.add(d)
-		}
-	}
-	p.UserProperties = user.properties()
+	var list propertyList
+	list.decode(d, in(TypeAuth))
+	p.AuthMethod = list.text(propAuthMethod)
+	p.AuthData = list.data[propAuthData]
+	p.ReasonString = list.text(propReasonString)
+	p.UserProperties = list.user
 	if p.AuthMethod == "" {
 		d.fail(ProtocolError, "no authentication method")
 	}

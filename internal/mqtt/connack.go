@@ -1,5 +1,7 @@
 package mqtt
 
+import "cmp"
+
 // Connack answers a CONNECT. Its zero value accepts the client.
 type Connack struct {
 	SessionPresent bool // only with Success [MQTT-3.2.2-6]; not in MQTT 3.1
@@ -62,48 +64,26 @@ func (d *decoder) connackCode() ReasonCode {
 }
 
 func (d *decoder) connackProperties(p *Connack) {
-	p.ReceiveMaximum = defaultReceiveMaximum
-	var user collector
-	d.properties(inConnack)
-	for d.next() {
-		switch d.prop.id {
-		case propSessionExpiry:
-			p.SessionExpiry, p.HasSessionExpiry = d.prop.number, true
-		case propReceiveMaximum:
-			p.ReceiveMaximum = uint16(d.prop.number)
-		case propMaximumQoS:
-			p.MaximumQoS, p.HasMaximumQoS = byte(d.prop.number), true
-		case propRetainAvailable:
-			p.RetainUnavailable = d.prop.number == 0
-		case propWildcardsAvailable:
-			p.WildcardsUnavailable = d.prop.number == 0
-		case propIDsAvailable:
-			p.IDsUnavailable = d.prop.number == 0
-		case propSharedAvailable:
-			p.SharedUnavailable = d.prop.number == 0
-		case propMaximumPacketSize:
-			p.MaximumPacketSize = d.prop.number
-		case propTopicAliasMaximum:
-			p.TopicAliasMaximum = uint16(d.prop.number)
-		case propServerKeepAlive:
-			p.ServerKeepAlive, p.HasServerKeepAlive = uint16(d.prop.number), true
-		case propAssignedClientID:
-			p.AssignedClientID = string(d.prop.data)
-		case propResponseInfo:
-			p.ResponseInfo = string(d.prop.data)
-		case propServerReference:
-			p.ServerReference = string(d.prop.data)
-		case propReasonString:
-			p.ReasonString = string(d.prop.data)
-		case propAuthMethod:
-			p.AuthMethod = string(d.prop.data)
-		case propAuthData:
-			p.AuthData = orNil(d.prop.data)
-		case propUserProperty:
-			user.add(d)
-		}
-	}
-	p.UserProperties = user.properties()
+	var list propertyList
+	list.decode(d, inConnack)
+	unavailable := func(id propertyID) bool { return d.has(id) && list.number[id] == 0 }
+	p.SessionExpiry, p.HasSessionExpiry = list.number[propSessionExpiry], d.has(propSessionExpiry)
+	p.ReceiveMaximum = cmp.Or(uint16(list.number[propReceiveMaximum]), defaultReceiveMaximum)
+	p.MaximumQoS, p.HasMaximumQoS = byte(list.number[propMaximumQoS]), d.has(propMaximumQoS)
+	p.RetainUnavailable = unavailable(propRetainAvailable)
+	p.WildcardsUnavailable = unavailable(propWildcardsAvailable)
+	p.IDsUnavailable = unavailable(propIDsAvailable)
+	p.SharedUnavailable = unavailable(propSharedAvailable)
+	p.MaximumPacketSize = list.number[propMaximumPacketSize]
+	p.TopicAliasMaximum = uint16(list.number[propTopicAliasMaximum])
+	p.ServerKeepAlive, p.HasServerKeepAlive = uint16(list.number[propServerKeepAlive]), d.has(propServerKeepAlive)
+	p.AssignedClientID = list.text(propAssignedClientID)
+	p.ResponseInfo = list.text(propResponseInfo)
+	p.ServerReference = list.text(propServerReference)
+	p.ReasonString = list.text(propReasonString)
+	p.AuthMethod = list.text(propAuthMethod)
+	p.AuthData = list.data[propAuthData]
+	p.UserProperties = list.user
 }
 
 // Append implements Packet. If version v cannot express the packet's code, it appends nothing: close the connection

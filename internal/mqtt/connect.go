@@ -1,6 +1,9 @@
 package mqtt
 
-import "encoding/binary"
+import (
+	"cmp"
+	"encoding/binary"
+)
 
 // Connect is the first packet on a connection.
 type Connect struct {
@@ -127,32 +130,17 @@ func (d *decoder) checkConnectFlags(flags byte) {
 }
 
 func (d *decoder) connectProperties(p *Connect) {
-	p.ReceiveMaximum = defaultReceiveMaximum
-	var user collector
-	d.properties(in(TypeConnect))
-	for d.next() {
-		switch d.prop.id {
-		case propSessionExpiry:
-			p.SessionExpiry = d.prop.number
-		case propReceiveMaximum:
-			p.ReceiveMaximum = uint16(d.prop.number)
-		case propMaximumPacketSize:
-			p.MaximumPacketSize = d.prop.number
-		case propTopicAliasMaximum:
-			p.TopicAliasMaximum = uint16(d.prop.number)
-		case propRequestResponseInfo:
-			p.RequestResponseInfo = d.prop.number == 1
-		case propRequestProblemInfo:
-			p.NoProblemInfo = d.prop.number == 0
-		case propAuthMethod:
-			p.AuthMethod = string(d.prop.data)
-		case propAuthData:
-			p.AuthData = orNil(d.prop.data)
-		case propUserProperty:
-			user.add(d)
-		}
-	}
-	p.UserProperties = user.properties()
+	var list propertyList
+	list.decode(d, in(TypeConnect))
+	p.SessionExpiry = list.number[propSessionExpiry]
+	p.ReceiveMaximum = cmp.Or(uint16(list.number[propReceiveMaximum]), defaultReceiveMaximum)
+	p.MaximumPacketSize = list.number[propMaximumPacketSize]
+	p.TopicAliasMaximum = uint16(list.number[propTopicAliasMaximum])
+	p.RequestResponseInfo = list.number[propRequestResponseInfo] == 1
+	p.NoProblemInfo = d.has(propRequestProblemInfo) && list.number[propRequestProblemInfo] == 0
+	p.AuthMethod = list.text(propAuthMethod)
+	p.AuthData = list.data[propAuthData]
+	p.UserProperties = list.user
 	if d.has(propAuthData) && !d.has(propAuthMethod) {
 		d.fail(ProtocolError, "authentication data without a method")
 	}

@@ -27,21 +27,12 @@ func (d *decoder) disconnect() *Disconnect {
 }
 
 func (d *decoder) disconnectProperties(p *Disconnect) {
-	var user collector
-	d.properties(inDisconnect)
-	for d.next() {
-		switch d.prop.id {
-		case propSessionExpiry:
-			p.SessionExpiry, p.HasSessionExpiry = d.prop.number, true
-		case propReasonString:
-			p.ReasonString = string(d.prop.data)
-		case propServerReference:
-			p.ServerReference = string(d.prop.data)
-		case propUserProperty:
-			user.add(d)
-		}
-	}
-	p.UserProperties = user.properties()
+	var list propertyList
+	list.decode(d, inDisconnect)
+	p.SessionExpiry, p.HasSessionExpiry = list.number[propSessionExpiry], d.has(propSessionExpiry)
+	p.ReasonString = list.text(propReasonString)
+	p.ServerReference = list.text(propServerReference)
+	p.UserProperties = list.user
 }
 
 // Append implements Packet.

@@ -210,6 +210,29 @@ func (d *decoder) checkValue(kind propertyKind) {
 	}
 }
 
+// propertyList holds a decoded list of properties by identifier. An absent property has the zero value.
+type propertyList struct {
+	number [propEnd]uint32
+	data   [propEnd][]byte
+	user   UserProperties
+}
+
+// decode decodes a list in which only user properties may be repeated.
+func (l *propertyList) decode(d *decoder, where scope) {
+	var user collector
+	d.properties(where)
+	for d.next() {
+		if p := &d.prop; p.id == propUserProperty {
+			user.add(d)
+		} else {
+			l.number[p.id], l.data[p.id] = p.number, orNil(p.data)
+		}
+	}
+	l.user = user.properties()
+}
+
+func (l *propertyList) text(id propertyID) string { return string(l.data[id]) }
+
 // collector collects properties in wire form. It does not copy them as long as they are contiguous.
 type collector struct {
 	wire      []byte
