@@ -39,38 +39,23 @@ func (n *note) encode() []byte {
 	return b.Bytes()
 }
 
-func decodeNote(path string, data []byte) (*note, error) {
-	var f noteFile
-	if err := tomlfile.Decode(path, data, &f); err != nil {
-		return nil, err
-	}
-	encoded, err := base64.StdEncoding.DecodeString(f.Founding)
-	if err != nil {
-		return nil, fmt.Errorf("%s: founding-book: %w", path, err)
-	}
-	founding, err := addressbook.Decode(encoded)
-	if err != nil {
-		return nil, fmt.Errorf("%s: founding-book: %w", path, err)
-	}
-	if f.Node < 0 || f.Node >= event.MaxMembers {
-		return nil, fmt.Errorf("%s: there is no node %d", path, f.Node)
-	}
-	return &note{founding, f.Node}, nil
-}
-
 // readNote returns the content of a data directory's identity file, or nil if it is missing or invalid. The caller can then identify the
 // cluster by the directory's events.
 func readNote(dir string) *note {
 	path := filepath.Join(dir, store.IdentityFile)
-	data, err := os.ReadFile(path)
+	var f noteFile
+	if data, err := os.ReadFile(path); err != nil || tomlfile.Decode(path, data, &f) != nil {
+		return nil
+	}
+	encoded, err := base64.StdEncoding.DecodeString(f.Founding)
 	if err != nil {
 		return nil
 	}
-	n, err := decodeNote(path, data)
-	if err != nil {
+	founding, err := addressbook.Decode(encoded)
+	if err != nil || f.Node < 0 || f.Node >= event.MaxMembers {
 		return nil
 	}
-	return n
+	return &note{founding, f.Node}
 }
 
 // Save writes the identity file into the open data directory. It must be called before anything else is written there.
