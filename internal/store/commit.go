@@ -99,9 +99,9 @@ func (s *Store) Trim() {
 // tailBytes returns how many bytes of log may now be kept for a peer that reads the log after an older checkpoint (a Tail).
 func (s *Store) tailBytes() int64 {
 	if free := diskFree(s.cfg.Dir); free >= 0 {
-		return min(s.cfg.TailBytes, free/2)
+		return min(maxTailBytes, free/2)
 	}
-	return s.cfg.TailBytes
+	return maxTailBytes
 }
 
 // storedChanges converts changes to the form and order in which bbolt stores them, and returns their size in bytes.

@@ -16,6 +16,9 @@ import (
 // maxCorrupt limits the keys in a ScrubReport.
 const maxCorrupt = 1000
 
+// scrubRate is the speed of periodic scrubs, in bytes per second.
+const scrubRate = 4 << 20
+
 // ScrubReport is the result of reading all data once.
 type ScrubReport struct {
 	Started time.Time
@@ -173,7 +176,7 @@ func (r *scrub) pause(read int) error {
 // A damaged log is only reported, since the next checkpoint makes that part of the log unnecessary.
 func (s *Store) scrubPeriodically(ctx context.Context) error {
 	for pace.Sleep(ctx, s.cfg.ScrubInterval) {
-		report, err := s.Scrub(ctx, s.cfg.ScrubRate)
+		report, err := s.Scrub(ctx, scrubRate)
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -20,28 +20,22 @@ import (
 // Durability says when appended data is synced.
 type Durability int
 
-// With Flush, a killed process loses nothing, and a power loss destroys at most what was appended in the last FlushInterval. With Sync,
+// With Flush, a killed process loses nothing, and a power loss destroys at most what was appended in the last 100 ms. With Sync,
 // neither loses an urgent record (one that this node created) or any record before it; see Store.Append.
 const (
-	Flush Durability = iota // in the background, every Config.FlushInterval
+	Flush Durability = iota // in the background, every 100 ms
 	Sync                    // before an Append of urgent records returns
 )
 
 // Config configures a Store. Dir must be set.
 type Config struct {
-	Dir           string // data directory of one node; created if necessary, accessible only to its owner
-	Durability    Durability
-	FlushInterval time.Duration // with Flush, the interval between syncs; default 100 ms
+	Dir        string // data directory of one node; created if necessary, accessible only to its owner
+	Durability Durability
 	// KeepBytes limits the segments from before the last checkpoint that are kept for peers that lag. Default 64 MiB;
 	// negative: none.
 	KeepBytes int64
-	// TailBytes limits the log that is kept for a peer that is reading the log after an older checkpoint (a Tail). That log may also take at
-	// most half of the free disk space. Default 2 GiB. If it is negative, the next checkpoint drops every Tail.
-	TailBytes int64
-	// ScrubInterval is the pause between two scrubs, ScrubRate their speed in bytes per second. A scrub verifies the checksums of all data.
-	// The defaults are 24 h and 4 MiB.
+	// ScrubInterval is the pause between two scrubs, which verify the checksums of all data. Default 24 h.
 	ScrubInterval time.Duration
-	ScrubRate     int64
 	// Replicated means that peers have the data too, so Open may cut a log at damage in its middle. If it is false, Open leaves such a log
 	// as it is and fails, unless a power loss explains the damage.
 	Replicated bool
@@ -66,11 +60,8 @@ type Config struct {
 
 // withDefaults returns a copy with defaults for zero fields.
 func (c Config) withDefaults() Config {
-	c.FlushInterval = cmp.Or(c.FlushInterval, defaultFlush)
 	c.KeepBytes = cmp.Or(c.KeepBytes, 64<<20)
-	c.TailBytes = cmp.Or(c.TailBytes, 2<<30)
 	c.ScrubInterval = cmp.Or(c.ScrubInterval, 24*time.Hour)
-	c.ScrubRate = cmp.Or(c.ScrubRate, 4<<20)
 	c.Logger = cmp.Or(c.Logger, zap.NewNop())
 	c.Boot = cmp.Or(c.Boot, clock.Boot())
 	c.Level = cmp.Or(c.Level, firstLevel)
@@ -246,7 +237,7 @@ func (s *Store) logLosses(found *FoundLog) {
 func (s *Store) logConfig(dir string) LogConfig {
 	return LogConfig{
 		FS: s.cfg.FS, Dir: dir, Sync: s.cfg.Durability == Sync,
-		KeepBytes: max(s.cfg.KeepBytes, 0), FlushInterval: s.cfg.FlushInterval, Replicated: s.cfg.Replicated,
+		KeepBytes: max(s.cfg.KeepBytes, 0), Replicated: s.cfg.Replicated,
 		Boot: s.cfg.Boot, Unsure: s.recovered.Unsure, Ours: s.cfg.Ours,
 	}
 }

@@ -8,8 +8,11 @@ import (
 // ErrTailDropped means that the log after a checkpoint is no longer kept.
 var ErrTailDropped = errors.New("the log after this checkpoint is no longer kept")
 
+// maxTailBytes limits the log that is kept for a Tail. That log may also take at most half of the free disk space.
+const maxTailBytes = 2 << 30
+
 // Tail lets a peer read a checkpoint's base and all later segments, and keeps these files even when newer checkpoints exist. They stay
-// until Close, unless they exceed Config.TailBytes or maxKept segments. It is safe for concurrent use.
+// until Close, unless they exceed maxTailBytes or maxKept segments. It is safe for concurrent use.
 type Tail struct {
 	log     *Log
 	segment uint64
