@@ -39,13 +39,9 @@ func (p *Unsubscribe) Append(dst []byte, v Version) []byte {
 	return finish(dst, body)
 }
 
-// Unsuback answers an UNSUBSCRIBE. MQTT 3 has the packet identifier only.
-type Unsuback struct {
-	PacketID       uint16
-	Codes          []ReasonCode // one for each topic filter, in the same order [MQTT-3.11.3-1]
-	ReasonString   string
-	UserProperties UserProperties
-}
+// Unsuback answers an UNSUBSCRIBE, with a code for each topic filter in the same order [MQTT-3.11.3-1]. MQTT 3 has the packet identifier
+// only.
+type Unsuback Suback
 
 // Type implements Packet.
 func (*Unsuback) Type() Type { return TypeUnsuback }
