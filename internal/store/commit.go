@@ -51,11 +51,10 @@ func (s *Store) Commit(c Checkpoint) error {
 }
 
 func (s *Store) commit(c Checkpoint, changes []change) error {
-	write := s.log.WriteBase
 	if c.Begins {
-		write = s.log.WriteFirstBase
+		s.log.dropOld = true
 	}
-	if err := write(c.Segment, c.Base); err != nil {
+	if err := s.log.WriteBase(c.Segment, c.Base); err != nil {
 		return err
 	}
 	s.stepped("base written")

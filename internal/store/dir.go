@@ -30,6 +30,11 @@ const IdentityFile = "identity.toml"
 // HistoryDir is the subdirectory in which package history keeps its files. It is set aside or replaced together with the state.
 const HistoryDir = "history"
 
+// path returns the path of a file within the data directory.
+func (s *Store) path(names ...string) string {
+	return filepath.Join(s.cfg.Dir, filepath.Join(names...))
+}
+
 // Free returns the free bytes of the data directory's file system, or -1 if that is unknown.
 func (s *Store) Free() int64 { return diskFree(s.cfg.Dir) }
 
@@ -111,7 +116,7 @@ func ReadNotes(dir string) ([]byte, error) {
 // SetNotes must not be called concurrently.
 func (s *Store) SetNotes(notes []byte) (err error) {
 	defer annotate(&err, "set notes")
-	err = writeSummed(OS(), filepath.Join(s.cfg.Dir, nameNotes), notes)
+	err = writeSummed(OS(), s.path(nameNotes), notes)
 	if err == nil && s.recovered.Copied {
 		err = s.writeInode()
 	}

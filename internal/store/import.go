@@ -35,7 +35,7 @@ func (s *Store) NewImport(identity []byte) (*Import, error) {
 	if s.installed.Load() {
 		return nil, ErrInstalled
 	}
-	i := &Import{store: s, dir: filepath.Join(s.cfg.Dir, nameFetch), identity: bytes.Clone(identity), done: s.use()}
+	i := &Import{store: s, dir: s.path(nameFetch), identity: bytes.Clone(identity), done: s.use()}
 	err := i.resume()
 	if errors.Is(err, errOther) || isCorrupt(err) {
 		err = i.restart()
@@ -59,16 +59,15 @@ func (i *Import) resume() error {
 		return err
 	}
 	i.state = state
-	tx, h, err := state.begin()
+	h, err := state.readHeader()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }()
 	if h.Segment != 0 || !bytes.Equal(h.Meta, i.identity) {
 		return errOther
 	}
 	i.records = h.Records
-	return state.load(tx, h.Records, func(key, _ []byte) error {
+	return state.loadAll(func(key, _ []byte) error {
 		i.lastKey = append(i.lastKey[:0], key...)
 		return nil
 	})
@@ -158,7 +157,7 @@ func (i *Import) Install(base, meta, proof []byte, records [][]byte) (err error)
 		return err
 	}
 	s.stepped("proof written")
-	if err := writeMarker(s.cfg.Dir); err != nil {
+	if err := files.Write(files.File{Path: s.path(nameInstall), Data: []byte(firstVersion), Mode: 0o600}); err != nil {
 		return err
 	}
 	s.installed.Store(true)
@@ -201,12 +200,7 @@ func (i *Import) Close() error {
 	return i.state.close()
 }
 
-// writeMarker marks the fetched checkpoint as complete. From then on, Open finishes installing it.
-func writeMarker(dir string) error {
-	return files.Write(files.File{Path: filepath.Join(dir, nameInstall), Data: []byte(firstVersion), Mode: 0o600})
-}
-
-// finishInstall installs the fetched checkpoint if writeMarker has marked it as complete. It can be interrupted at any point and repeated.
+// finishInstall installs the fetched checkpoint if Install has marked it as complete. It can be interrupted at any point and repeated.
 func finishInstall(dir string, stepped func(string)) error {
 	marker := filepath.Join(dir, nameInstall)
 	if !exists(marker) {

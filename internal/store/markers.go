@@ -6,22 +6,19 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 )
 
 // The file UNUSED marks a new directory until the node appends the first event that it created itself (an urgent record). A directory
 // without that file, such as one written by an earlier release, counts as used.
 
-func (s *Store) unusedPath() string { return filepath.Join(s.cfg.Dir, nameUnused) }
-
-func (s *Store) markUnused() error { return os.WriteFile(s.unusedPath(), nil, 0o600) }
+func (s *Store) markUnused() error { return os.WriteFile(s.path(nameUnused), nil, 0o600) }
 
 // markUsed removes the file UNUSED before urgent records are appended. It does nothing after its first success.
 func (s *Store) markUsed() error {
 	if s.used {
 		return nil
 	}
-	switch err := os.Remove(s.unusedPath()); {
+	switch err := os.Remove(s.path(nameUnused)); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return err
@@ -43,7 +40,7 @@ const nameUnsynced = "UNSYNCED"
 
 // unsure reports whether a power loss may have destroyed urgent records that were waiting for the background sync (durability Flush).
 func (s *Store) unsure() (bool, error) {
-	boot, err := readFile(s.cfg.FS, s.unsyncedPath())
+	boot, err := readFile(s.cfg.FS, s.path(nameUnsynced))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -53,8 +50,6 @@ func (s *Store) unsure() (bool, error) {
 	return s.cfg.Boot == "" || !bytes.Equal(boot, []byte(s.cfg.Boot)), nil
 }
 
-func (s *Store) unsyncedPath() string { return filepath.Join(s.cfg.Dir, nameUnsynced) }
-
 // markUnsynced writes the file UNSYNCED, or removes it if every Append syncs. It is called before urgent records are appended, and does
 // nothing after its first success. Until then, the file still describes an earlier run.
 func (s *Store) markUnsynced() (err error) {
@@ -62,7 +57,7 @@ func (s *Store) markUnsynced() (err error) {
 		return nil
 	}
 	if s.cfg.Durability == Flush {
-		err = writeFile(s.cfg.FS, s.unsyncedPath(), []byte(s.cfg.Boot))
+		err = writeFile(s.cfg.FS, s.path(nameUnsynced), []byte(s.cfg.Boot))
 	} else {
 		err = s.removeUnsynced()
 	}
@@ -71,7 +66,7 @@ func (s *Store) markUnsynced() (err error) {
 }
 
 func (s *Store) removeUnsynced() error {
-	if err := removeIfThere(s.cfg.FS, s.unsyncedPath()); err != nil {
+	if err := removeIfThere(s.cfg.FS, s.path(nameUnsynced)); err != nil {
 		return err
 	}
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
@@ -83,18 +78,16 @@ func (s *Store) removeUnsynced() error {
 // outdated values.
 const nameInode = "PLACE"
 
-func (s *Store) inodePath() string { return filepath.Join(s.cfg.Dir, nameInode) }
-
 // copied reports whether the directory is a copy of the one in which the node last appended urgent records, as far as the system can
 // tell.
 func (s *Store) copied() bool {
-	f, err := os.Open(s.inodePath())
+	f, err := os.Open(s.path(nameInode))
 	if err != nil {
 		return false
 	}
 	defer f.Close()
 	id := inodeID(f)
-	stored, err := os.ReadFile(s.inodePath())
+	stored, err := os.ReadFile(s.path(nameInode))
 	return err == nil && id != "" && id != string(stored)
 }
 
@@ -109,13 +102,13 @@ func (s *Store) markInode() error {
 }
 
 func (s *Store) writeInode() error {
-	f, err := os.Create(s.inodePath() + ".new")
+	f, err := os.Create(s.path(nameInode) + ".new")
 	if err != nil {
 		return err
 	}
 	_, err = f.WriteString(inodeID(f))
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), s.inodePath())
+		err = os.Rename(f.Name(), s.path(nameInode))
 	}
 	return err
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"sync"
 
 	"go.etcd.io/bbolt"
@@ -28,14 +27,12 @@ func (s *Store) use() (done func()) {
 
 // Purged returns the mark of the last complete Purge, or 0.
 func (s *Store) Purged() uint64 {
-	b, err := readSummed(s.cfg.FS, s.purgedPath())
+	b, err := readSummed(s.cfg.FS, s.path(nameLog, namePurged))
 	if err != nil || len(b) != 8 {
 		return 0 // purging again does no harm
 	}
 	return binary.BigEndian.Uint64(b)
 }
-
-func (s *Store) purgedPath() string { return filepath.Join(s.cfg.Dir, nameLog, namePurged) }
 
 // Purge erases the data from before the last checkpoint: older segments and bases, even if a peer still reads them through a Tail; deleted
 // records in the free pages of the state file; and any abandoned, partly fetched checkpoint. Then it stores mark, a nonzero number by which
@@ -56,7 +53,7 @@ func (s *Store) Purge(ctx context.Context, mark uint64) error {
 	if err := s.state.zeroFreePages(ctx); err != nil {
 		return err
 	}
-	return writeSummed(s.cfg.FS, s.purgedPath(), binary.BigEndian.AppendUint64(nil, mark))
+	return writeSummed(s.cfg.FS, s.path(nameLog, namePurged), binary.BigEndian.AppendUint64(nil, mark))
 }
 
 // purge removes all segments and bases before the given segment.
@@ -74,7 +71,7 @@ func (s *Store) dropImport() error {
 	if s.installed.Load() {
 		return ErrInstalled
 	}
-	return errors.Join(os.RemoveAll(filepath.Join(s.cfg.Dir, nameFetch)), syncDirs(s.cfg.Dir))
+	return errors.Join(os.RemoveAll(s.path(nameFetch)), syncDirs(s.cfg.Dir))
 }
 
 // zeroFreePages overwrites the pages that the last transaction does not use, since bbolt leaves old data in free pages until it reuses
@@ -117,7 +114,7 @@ func (s *state) isFree(tx *bbolt.Tx, id int) (free bool, err error) {
 // of acknowledged messages.
 func (s *Store) Aside() []string {
 	found := listAside(s.cfg.Dir)
-	if corrupt := filepath.Join(s.cfg.Dir, nameLog, asideDir); exists(corrupt) {
+	if corrupt := s.path(nameLog, asideDir); exists(corrupt) {
 		found = append(found, corrupt)
 	}
 	return found

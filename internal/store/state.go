@@ -309,7 +309,7 @@ func explainMapping(err error) error {
 // logHasAll reports whether the log has everything that was ever appended, so that the state can be rebuilt from it. That is true until old
 // segments are removed.
 func (s *Store) logHasAll() bool {
-	dir := filepath.Join(s.cfg.Dir, nameLog)
+	dir := s.path(nameLog)
 	all, err := inspectAll(s.cfg.FS, dir)
 	if err != nil || len(all) == 0 || all[0].number != firstSegment || all[0].records == 0 || s.cfg.First == nil {
 		return false
@@ -323,7 +323,7 @@ func (s *Store) logHasAll() bool {
 
 // replaceState replaces a damaged state by an empty one, and moves the old file to the log's subdirectory for corrupt files (asideDir).
 func (s *Store) replaceState(damage error) (*state, error) {
-	path, aside := filepath.Join(s.cfg.Dir, nameState), filepath.Join(s.cfg.Dir, nameLog, asideDir)
+	path, aside := s.path(nameState), s.path(nameLog, asideDir)
 	if exists(path) {
 		if err := os.MkdirAll(aside, 0o700); err != nil {
 			return nil, err

@@ -165,8 +165,8 @@ func (s *Store) open() (err error) {
 // openState opens the state file. It creates one only in a new directory: one without a log or a checkpoint, to which the node has never
 // appended an event of its own. It replaces a damaged state file if the state can be rebuilt from the log.
 func (s *Store) openState() (*state, error) {
-	path := filepath.Join(s.cfg.Dir, nameState)
-	if !exists(s.unusedPath()) || exists(filepath.Join(s.cfg.Dir, nameLog)) || hasCheckpoint(path) {
+	path := s.path(nameState)
+	if !exists(s.path(nameUnused)) || exists(s.path(nameLog)) || hasCheckpoint(path) {
 		state, err := openState(path, false)
 		if isCorrupt(err) && s.logHasAll() {
 			return s.replaceState(err)
@@ -195,7 +195,7 @@ func (s *Store) openLog(h header) (err error) {
 	if r.Unsure, err = s.unsure(); err != nil {
 		return err
 	}
-	log, found, err := OpenLog(s.logConfig(filepath.Join(s.cfg.Dir, nameLog)), h.Segment)
+	log, found, err := OpenLog(s.logConfig(s.path(nameLog)), h.Segment)
 	if err != nil {
 		return err
 	}
@@ -216,7 +216,7 @@ func (s *Store) openLog(h header) (err error) {
 
 // logLosses logs the kinds of lost log data that Recovered.Corrupt does not report to the caller of Open.
 func (s *Store) logLosses(found *FoundLog) {
-	kept := zap.String("kept_in", filepath.Join(s.cfg.Dir, nameLog, asideDir))
+	kept := zap.String("kept_in", s.path(nameLog, asideDir))
 	synced := zap.Skip()
 	if !found.Synced.IsZero() {
 		synced = zap.Time("synced", found.Synced)

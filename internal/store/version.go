@@ -176,7 +176,7 @@ func (s *Store) changeVersion(change func(*version)) error {
 
 func (s *Store) putVersion(v version) error {
 	err := files.Write(files.File{
-		Path: filepath.Join(s.cfg.Dir, nameVersion), Data: []byte(v.String()), Mode: 0o600,
+		Path: s.path(nameVersion), Data: []byte(v.String()), Mode: 0o600,
 	})
 	if err == nil {
 		s.version = v
