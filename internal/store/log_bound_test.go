@@ -153,7 +153,8 @@ func expectFindings(t *testing.T, files *faultfs.FS, problems map[string]string)
 	})
 	defer files.SetHook(nil)
 	last, found := "", 0
-	err := VerifyLog(files, testDir, 0, func(f LogFinding) {
+	findings, err := VerifyLog(files, testDir, 0)
+	for _, f := range findings {
 		if f.Name < last {
 			t.Errorf("%s after %s", f.Name, last)
 		}
@@ -168,7 +169,7 @@ func expectFindings(t *testing.T, files *faultfs.FS, problems map[string]string)
 		if !bad && strings.HasSuffix(f.Name, logSuffix) && (f.Bytes == 0 || f.Records == 0) {
 			t.Errorf("%+v", f)
 		}
-	})
+	}
 	if err != nil || found != len(problems) {
 		t.Fatal(err, found)
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 )
 
 // Report is the result of Verify. For an undamaged directory, Corrupt, StateError and every Problem in Log are empty.
@@ -42,7 +44,8 @@ func Verify(dir string) (r Report, err error) {
 	if base := filepath.Join(path, baseName(r.Segment)); r.Segment > 0 && !exists(base) {
 		r.StateError = errors.Join(r.StateError, &CorruptError{Path: base, What: whatIsMissing})
 	}
-	return r, VerifyLog(OS(), path, r.Segment, func(f LogFinding) { r.Log = append(r.Log, f) })
+	r.Log, err = VerifyLog(OS(), path, r.Segment)
+	return r, err
 }
 
 // part returns the path of the state or the log. After an interrupted Install it may still be in the subdirectory "fetch".
@@ -87,15 +90,14 @@ type LogFinding struct {
 // VerifyLog checks all segments and bases of a log that nobody has open, changes nothing, and reports on each file in
 // the order of their names. Checkpoint is the segment that the last checkpoint names, 0 if there is none. An error
 // means that a file is unreadable or has an unsupported format.
-func VerifyLog(files FS, dir string, checkpoint uint64, report func(LogFinding)) (err error) {
+func VerifyLog(files FS, dir string, checkpoint uint64) (findings []LogFinding, err error) {
 	defer annotate(&err, "verify the log")
 	all, err := inspectAll(files, dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	bases, err := verifyBases(files, dir)
-	if err != nil {
-		return err
+	if findings, err = verifyBases(files, dir); err != nil {
+		return nil, err
 	}
 	synced := readSynced(files, dir)
 	if synced.segment >= checkpoint {
@@ -104,28 +106,21 @@ func VerifyLog(files FS, dir string, checkpoint uint64, report func(LogFinding))
 	for len(all) > 0 {
 		bad := firstFlawed(all)
 		part := all[:min(bad+1, len(all))]
-		for i := range part {
-			in := &part[i]
-			for len(bases) > 0 && bases[0].Name < segmentName(in.number) {
-				report(bases[0])
-				bases = bases[1:]
-			}
+		for i, in := range part {
 			found := LogFinding{Name: segmentName(in.number), Bytes: in.whole, Records: in.records, Problem: in.flaw}
 			if i == bad && !synced.after(in.number, in.whole) {
 				lost, err := recordsFollow(files, dir, all[i:])
 				if err != nil {
-					return err
+					return nil, err
 				}
 				found.Torn = !lost
 			}
-			report(found)
+			findings = append(findings, found)
 		}
 		all = all[len(part):]
 	}
-	for _, b := range bases {
-		report(b)
-	}
-	return nil
+	slices.SortFunc(findings, func(a, b LogFinding) int { return strings.Compare(a.Name, b.Name) })
+	return findings, nil
 }
 
 // flagMissingEnd adds a flaw if the segments end before the recorded end of the synced log.
