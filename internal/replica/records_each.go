@@ -5,18 +5,14 @@ import "bytes"
 // EachRecord calls f for every record of the state, once each and in no particular order. It must be called directly after a Flush. The
 // function f may keep key and value, which are not modified later, but must not call the state machine.
 func (m *Machine) EachRecord(f func(key, value []byte)) {
-	w := walk{machine: m, f: f, bodies: map[*body]struct{}{}}
+	w := &walk{machine: m, f: f, bodies: map[*body]struct{}{}}
 	w.emit(&m.meta)
 	w.emit(&m.tree)
 	w.emit(&m.running)
 	w.claims(&m.claims)
-	for _, e := range m.once.byKey {
-		w.emit(e)
-	}
+	emitAll(w, m.once.byKey)
 	w.emit(&m.timers.timerState)
-	for _, t := range m.timers.byID {
-		w.emit(t)
-	}
+	emitAll(w, m.timers.byID)
 	for i := range m.members.nodes {
 		w.emit(m.members.nodes[i])
 		for _, p := range m.members.nodes[i].partial.pieces {
@@ -32,18 +28,10 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	for _, q := range m.work.byName {
 		w.workQueue(q)
 	}
-	for _, g := range m.groups.byName {
-		w.emit(g)
-	}
-	for _, b := range m.bans.byTarget {
-		w.emit(b)
-	}
-	for _, b := range m.bridges.byName {
-		w.emit(b)
-	}
-	for _, e := range m.keyValues.byKey {
-		w.emit(e)
-	}
+	emitAll(w, m.groups.byName)
+	emitAll(w, m.bans.byTarget)
+	emitAll(w, m.bridges.byName)
+	emitAll(w, m.keyValues.byKey)
 	for _, a := range m.accounts.byHolder {
 		if a.quota != nil {
 			w.emit(a.quota)
@@ -66,18 +54,20 @@ func (w *walk) emit(r record) {
 	}
 }
 
+func emitAll[K comparable, R record](w *walk, records map[K]R) {
+	for _, r := range records {
+		w.emit(r)
+	}
+}
+
 // session passes all records of a session to f.
 func (w *walk) session(s *session) {
 	w.emit(s)
 	if s.bookmark != nil {
 		w.emit(s.bookmark)
 	}
-	for _, h := range s.subscriptions {
-		w.emit(h)
-	}
-	for _, p := range s.unreleased {
-		w.emit(p)
-	}
+	emitAll(w, s.subscriptions)
+	emitAll(w, s.unreleased)
 	for _, c := range s.cursors {
 		w.emit(c)
 	}
@@ -89,9 +79,7 @@ func (w *walk) session(s *session) {
 // block passes the records of a block of queued deliveries to f, and the records of their messages unless these were passed before.
 func (w *walk) block(b *block) {
 	w.emit(b)
-	for _, s := range b.singles {
-		w.emit(s)
-	}
+	emitAll(w, b.singles)
 	for _, p := range b.list {
 		w.body(p.body)
 	}

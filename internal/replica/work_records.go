@@ -111,9 +111,7 @@ func (l *loader) lane() *lane {
 func (w *walk) workQueue(q *workQueue) {
 	w.emit(q)
 	for _, l := range q.lanes() {
-		for _, member := range l.workers {
-			w.emit(member)
-		}
+		emitAll(w, l.workers)
 		for _, j := range l.waiting {
 			w.emit(j)
 			w.body(j.body)
