@@ -151,11 +151,7 @@ func (d *decoder) connect() *Connect {
 	if c.Bound = flags&connectBound != 0; c.Bound && d.level < level.Shares {
 		d.Fail("unknown flags")
 	}
-	id := d.Block(math.MaxUint16)
-	if !validClientID(id) {
-		d.Fail("invalid client id")
-	}
-	c.ClientID, c.User = string(id), d.user(flags&connectUser != 0)
+	c.ClientID, c.User = string(d.clientID()), d.user(flags&connectUser != 0)
 	c.Expiry = d.uint32()
 	if flags&connectWill != 0 {
 		c.WillDelay = d.uint32()
@@ -282,7 +278,7 @@ func (d *decoder) banReason() string {
 }
 
 func (d *decoder) suspect() *Suspect {
-	s := &Suspect{Withdraw: d.flags(suspectEnd) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
+	s := &Suspect{Withdraw: d.flags(2) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
 	if s.Incarnation == 0 {
 		d.Fail("incarnation 0 is invalid")
 	}
@@ -376,6 +372,14 @@ func (d *decoder) packetID() uint16 {
 	id := d.uint16()
 	if id == 0 {
 		d.Fail("packet identifier 0 is invalid")
+	}
+	return id
+}
+
+func (d *decoder) clientID() []byte {
+	id := d.Block(math.MaxUint16)
+	if !validClientID(id) {
+		d.Fail("invalid client id")
 	}
 	return id
 }

@@ -45,7 +45,7 @@ func (m *Machine) Trust(signed func(*event.LevelPromise) bool) { m.members.signe
 // further transactions.
 func (m *Machine) Level() uint64 { return m.level }
 
-func (m *Machine) rise(r *Rise) Outcome {
+func (r *Rise) apply(m *Machine, _ *Result) Outcome {
 	if m.members.signed == nil || r.Level <= m.level || !level.PromisesSuffice(len(m.members.list.Members), r.Level, m.Time(), r.Promises, m.members.signed) {
 		return Invalid
 	}

@@ -204,8 +204,6 @@ func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 		return m.updatePoll(m.poll.Approve(m.members.list, membership.Approval{Member: res.Node, List: c.List, Until: c.Until}, m.Time()))
 	case *Confirm:
 		return m.updatePoll(m.poll.Confirm(m.members.list, c.List, &c.Promise, m.Time()))
-	case *Rise:
-		return m.rise(c)
 	case *Publish:
 		if s := m.members.nodes[res.Node].overtaken[c.Connection]; s != nil {
 			return m.publishOvertaken(s, c, res)

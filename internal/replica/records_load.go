@@ -216,10 +216,7 @@ func (l *loader) retained() record {
 
 // client reads a client ID and reuses the string if other records have the same one.
 func (l *loader) client() string {
-	b := l.decoder.Block(1<<16 - 1)
-	if !l.check(validClientID(b), "invalid client id") {
-		return ""
-	}
+	b := l.decoder.clientID()
 	if s, ok := l.clients.lookup(b); ok {
 		return s
 	}

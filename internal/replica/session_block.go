@@ -18,8 +18,8 @@ type block struct {
 	list    []pending // by ascending offset
 	singles singles   // nil unless it is stored in the old format, with a record for each delivery
 
-	watched int   // 1 + the block's index in the heap queue.expiring; 0 if it is not in the heap
-	expires int64 // no delivery of the block expires before this time; valid only if watched is not 0
+	heapIndex       // in queue.expiring
+	expires   int64 // no delivery of the block expires before this time; valid only while the block is in queue.expiring
 }
 
 func newBlock(s *session, number uint64, single bool) *block {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
@@ -172,10 +171,7 @@ func (c *Disconnect) Append(dst []byte) []byte {
 
 func (d *decoder) disconnect() *Disconnect {
 	d.require(level.Queues)
-	id := d.Block(math.MaxUint16)
-	if !validClientID(id) {
-		d.Fail("invalid client id")
-	}
+	id := d.clientID()
 	c := &Disconnect{ClientID: string(id), EndSession: len(d.Rest) > 0 && d.level >= level.Shares}
 	if c.EndSession && d.Byte() != 1 {
 		d.Fail("unknown flags")

@@ -237,7 +237,7 @@ func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
 // offer records that all queued deliveries may be sent from now on, and returns the lowest number that was not offered before.
 func (q *queue) offer() uint64 {
 	for _, b := range q.expiring {
-		b.watched = 0
+		b.heapIndex = 0
 	}
 	first := q.offered
 	q.offered, q.implied, q.expiring = q.next, 0, nil
@@ -288,7 +288,7 @@ func (b *block) deadline(i int) (at int64, ok bool) {
 
 // watch makes sure that expireQueue examines the block when the delivery expires.
 func (b *block) watch(i int) {
-	if at, ok := b.deadline(i); ok && (b.watched == 0 || at < b.expires) {
+	if at, ok := b.deadline(i); ok && (b.heapIndex == 0 || at < b.expires) {
 		b.unwatch()
 		b.expires = at
 		b.session.queue.expiring.Push(b)
@@ -296,13 +296,10 @@ func (b *block) watch(i int) {
 }
 
 func (b *block) unwatch() {
-	if b.watched > 0 {
-		b.session.queue.expiring.Remove(b.watched - 1)
+	if b.heapIndex > 0 {
+		b.session.queue.expiring.Remove(int(b.heapIndex) - 1)
 	}
 }
 
 // Before implements container.Item. The order of equal times does not matter.
 func (b *block) Before(other *block) bool { return b.expires < other.expires }
-
-// Moved implements container.Item.
-func (b *block) Moved(index int) { b.watched = index + 1 }

@@ -6,6 +6,8 @@
 // drop on a connection is counted only by the node that has the connection. The counts of several nodes must therefore not be added up.
 package loss
 
+import "slices"
+
 // Reason is why a message was dropped.
 type Reason uint8
 
@@ -185,10 +187,6 @@ func Reasons() []Reason {
 
 // Named returns the reason with that name. Ok is false for an unknown name, which a newer node may report.
 func Named(name string) (r Reason, ok bool) {
-	for i := range descriptions {
-		if descriptions[i].Name == name {
-			return Reason(i), true
-		}
-	}
-	return 0, false
+	i := slices.IndexFunc(descriptions[:], func(d Description) bool { return d.Name == name })
+	return Reason(max(i, 0)), i >= 0
 }
