@@ -143,6 +143,7 @@ const (
 	Refused
 	// Unmet: a condition of a Publish does not hold.
 	Unmet
+	outcomeEnd
 )
 
 // Token lets a node recognise its own transactions in the results. It is never sent to other nodes.

@@ -159,21 +159,6 @@ type Counts struct {
 	Ignored  uint64 `json:"ignored"`
 }
 
-func (m *Machine) count(o Outcome) {
-	switch o {
-	case Applied:
-		m.counts.Applied++
-	case Repeated:
-		m.counts.Repeated++
-	case Stale:
-		m.counts.Stale++
-	case Invalid:
-		m.counts.Invalid++
-	case Ignored:
-		m.counts.Ignored++
-	}
-}
-
 // Connections returns the number of the member's live connections.
 func (m *Machine) Connections(member int) int { return len(m.members.get(member).connections) }
 
@@ -188,6 +173,8 @@ func (m *Machine) Counts() Counts {
 	c.ClaimsVacant, c.ClaimsWaiting = len(m.claims.lapsed), m.claims.tickets-m.claims.lines.Len()
 	c.ClaimsHeld = m.claims.lines.Len() - c.ClaimsVacant
 	c.Entries, c.EntryBytes = len(m.keyValues.byKey), m.keyValues.bytes
+	c.Applied, c.Repeated, c.Stale = m.outcomes[Applied], m.outcomes[Repeated], m.outcomes[Stale]
+	c.Invalid, c.Ignored = m.outcomes[Invalid], m.outcomes[Ignored]
 	return c
 }
 

@@ -30,9 +30,10 @@ type Machine struct {
 	running   runningClock
 	tree      tree
 
-	changes changes
-	hasher  stateHasher
-	counts  Counts // some fields are not kept here, but computed by Machine.Counts
+	changes  changes
+	hasher   stateHasher
+	counts   Counts             // some fields are not kept here, but computed by Machine.Counts
+	outcomes [outcomeEnd]uint64 // number of transactions with each Outcome
 
 	// These fields are used while a transaction is applied.
 	messages uint32 // number of messages delivered so far at this index
@@ -130,7 +131,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	if m.drops != nil {
 		res.Drops, m.drops = m.drops, nil
 	}
-	m.count(res.Outcome)
+	m.outcomes[res.Outcome]++
 	if res.InTree {
 		m.tree.add(res)
 	}
