@@ -76,7 +76,6 @@ var fixedFlags = [16]byte{TypePubrel: 2, TypeSubscribe: 2, TypeUnsubscribe: 2}
 // dupFlag marks a PUBLISH that may have been sent before; in MQTT 3.1 also a PUBREL, SUBSCRIBE or UNSUBSCRIBE.
 const dupFlag = 8
 
-// checkFirst checks the first byte of a packet.
 func (d *decoder) checkFirst(first byte) {
 	flags := first & 0x0f
 	switch {

@@ -257,7 +257,6 @@ func (c *collector) add(d *decoder) {
 	c.following = len(d.rest)
 }
 
-// properties returns the collected properties.
 func (c *collector) properties() []byte { return slices.Clip(c.wire) }
 
 // UserProperties has user properties in wire form and in order: each is its identifier 0x26, its name and its value.

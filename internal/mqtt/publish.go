@@ -122,7 +122,6 @@ func (p *Publish) AppendHead(dst []byte, v Version) []byte {
 	return dst
 }
 
-// first returns the packet's first byte.
 func (p *Publish) first() byte {
 	first := byte(TypePublish)<<4 | p.QoS&3*publishQoS1
 	if p.Dup {

@@ -109,7 +109,6 @@ func (all *accounts) unpin(a *account) {
 	all.removeIfUnused(a)
 }
 
-// removeIfUnused removes an account if nothing refers to it.
 func (all *accounts) removeIfUnused(a *account) {
 	if a.pins == 0 && a.quota == nil && a.held == (Amounts{}) {
 		delete(all.byHolder, a.Holder)

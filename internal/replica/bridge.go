@@ -84,7 +84,6 @@ const (
 // RefusedTopics returns the prefix of the topics that retain the messages that a bridge could not pass on.
 func RefusedTopics(name string) string { return RefusedPrefix + name + "/" }
 
-// bridges holds the bridges.
 type bridges struct {
 	byName  map[string]*bridge
 	filters topic.Trie[*bridge, struct{}]
@@ -114,7 +113,6 @@ func (s *bridges) specify(b *bridge, spec *BridgeSpec) {
 	}
 }
 
-// changedBridge records that a bridge has changed.
 func (m *Machine) changedBridge(b *bridge) Outcome {
 	m.changes.touch(b)
 	m.bridges.view = nil

@@ -22,7 +22,6 @@ const (
 	noDeadline = math.MaxInt64
 )
 
-// runningClock is the state of the running clock.
 type runningClock struct {
 	recordState
 	now       int64 // ns

@@ -80,7 +80,6 @@ func validEntryKey(key string) bool {
 	return space != "" && strings.Trim(space, "abcdefghijklmnopqrstuvwxyz") == "" && validClientID([]byte(name))
 }
 
-// keyValues holds the entries.
 type keyValues struct {
 	changes *changes
 	byKey   map[string]*storedKeyValue

@@ -10,7 +10,6 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
-// memberSet holds the state of the cluster's members.
 type memberSet struct {
 	list   *membership.List               // see SetMembers
 	nodes  []*node                        // by member number, including former members

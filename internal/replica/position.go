@@ -18,7 +18,6 @@ func (m *Machine) position() Position {
 	return Position{m.index, m.gaps, m.messages}
 }
 
-// positionOf returns the position of a retained message.
 func (m *Machine) positionOf(r *Retained) Position {
 	if m.level < level.Queues {
 		return Position{}

@@ -133,7 +133,6 @@ type stateHasher struct {
 	scratch []byte
 }
 
-// change is a changed record.
 type change struct {
 	*recordState
 	element    []byte // the hashed bytes: length of the key, key, value

@@ -179,7 +179,6 @@ func (q *queue) compact() {
 	}
 }
 
-// clearQueue removes all deliveries.
 func (m *Machine) clearQueue(q *queue) {
 	for _, b := range q.blocks {
 		for !b.deleted {
@@ -258,7 +257,6 @@ func (q *queue) withdraw(unsent uint64) {
 	}
 }
 
-// expireQueue removes the deliveries that have expired.
 func (m *Machine) expireQueue(s *session) {
 	q := &s.queue
 	for len(q.expiring) > 0 && q.expiring[0].expires <= m.time {

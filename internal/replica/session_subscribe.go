@@ -8,7 +8,6 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
-// subscriptionOptions are the options of a subscription.
 type subscriptionOptions struct {
 	id                uint32 // subscription identifier; 0 is none
 	qos               byte

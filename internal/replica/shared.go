@@ -49,14 +49,12 @@ func searchJoined(list []*storedSubscription, joined uint64) (index int, found b
 	return slices.BinarySearchFunc(list, joined, func(h *storedSubscription, joined uint64) int { return cmp.Compare(h.joined, joined) })
 }
 
-// markOnline records that a member has connected.
 func (g *group) markOnline(h *storedSubscription) {
 	if index, found := searchJoined(g.online, h.joined); !found {
 		g.online = slices.Insert(g.online, index, h)
 	}
 }
 
-// markOffline records that a member has disconnected.
 func (g *group) markOffline(h *storedSubscription) {
 	if index, found := searchJoined(g.online, h.joined); found {
 		g.online = slices.Delete(g.online, index, index+1)

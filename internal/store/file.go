@@ -75,7 +75,6 @@ func writeParts(files FS, name string, parts [][]byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// removeIfThere removes a file, if it exists.
 func removeIfThere(files FS, name string) error {
 	if err := files.Remove(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -92,7 +91,6 @@ func copyFile(files FS, from, to string) error {
 	return writeFile(files, to, all)
 }
 
-// readFile returns a file's content.
 func readFile(files FS, path string) ([]byte, error) {
 	f, err := files.Open(path, os.O_RDONLY)
 	if err != nil {

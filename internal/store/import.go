@@ -10,7 +10,6 @@ import (
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
-// firstSegment is the number of a log's first segment.
 const firstSegment = 1
 
 // importBatch is about how many bytes of records are committed at a time. A crash loses at most that much.

@@ -73,7 +73,6 @@ func recoverBase(cfg LogConfig, segment uint64) (base []byte, first bool, err er
 	return base, first, err
 }
 
-// removeBefore removes all segments before the given one.
 func (cfg LogConfig) removeBefore(before uint64) error {
 	numbers, err := listNumbered(cfg.FS, cfg.Dir, logSuffix)
 	for _, n := range numbers {

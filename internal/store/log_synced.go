@@ -35,7 +35,6 @@ func (m syncedEnd) after(segment uint64, offset int64) bool {
 	return m.segment > segment || m.segment == segment && m.offset > offset
 }
 
-// synced returns the end of the synced log.
 func (l *Log) synced() syncedEnd {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -34,7 +34,6 @@ func lockData(dir string) (unlock func(), err error) {
 	return unlock, nil
 }
 
-// whyNoData says why a path is not a data directory.
 func whyNoData(dir string) string {
 	entries, err := os.ReadDir(dir)
 	switch {

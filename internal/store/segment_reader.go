@@ -16,7 +16,6 @@ const searchBudget = 1 << 30
 // errBad is wrapped by errors about a segment's content, as opposed to read errors.
 var errBad = errors.New("bad record")
 
-// segmentReader reads the records of one segment.
 type segmentReader struct {
 	file   io.ReaderAt
 	number uint64

@@ -175,7 +175,6 @@ func (id *Identity) EraseKey() (err error) {
 // HowToReturn tells the operator how a removed node can join again.
 const HowToReturn = "it can join again with a new key: foxmq members add"
 
-// readKey reads a key file.
 func readKey(path string) (*ecdsa.PrivateKey, error) {
 	key, err := addressbook.LoadKey(path)
 	if err != nil {
