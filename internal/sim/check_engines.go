@@ -1,14 +1,12 @@
 package sim
 
 import (
-	"bytes"
-	"maps"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 	"github.com/foxmq/foxmq/internal/consensus/reference"
 )
 
@@ -98,96 +96,20 @@ func extendedByAll(digest event.ID, rounds []consensus.Round) event.ID {
 
 // shuffle inserts a node's events into a new engine in another order, and checks that the engine decides the same rounds.
 func (w *World) shuffle(l *nodeRecord) {
-	s := newShuffler(l.events, w.engine(), rand.New(rand.NewPCG(w.sc.Seed, 4)))
-	digest, rounds := event.ID{}, 0
-	for e := s.next(); e != nil; e = s.next() {
-		for _, r := range s.engine.Insert(e) {
-			digest = extended(digest, &r)
-			if rounds >= len(w.check.digests) || digest != w.check.digests[rounds] {
-				w.check.fail(AnyArrival, "round %d differs", r.Number)
-				return
-			}
-			rounds++
+	g := graphtest.Graph{Seed: w.sc.Seed, Events: l.events}
+	rounds := g.Shuffle(4, 4*len(l.events), w.engine()) // so much disorder that the last event may arrive before the first
+	var digest event.ID
+	for i, r := range rounds {
+		digest = extended(digest, &r)
+		if i >= len(w.check.digests) || digest != w.check.digests[i] {
+			w.check.fail(AnyArrival, "round %d differs", r.Number)
+			return
 		}
 	}
-	if rounds < l.rounds {
-		w.check.fail(AnyArrival, "%d rounds are decided, not %d", rounds, l.rounds)
+	if len(rounds) < l.rounds {
+		w.check.fail(AnyArrival, "%d rounds are decided, not %d", len(rounds), l.rounds)
 	}
 }
-
-// shuffler returns a graph's events in a random order in which a driver might insert them. An event waits until the engine has reached its
-// birth round, and for its parents, except those that are ancient by the birth round that the event gives for them.
-type shuffler struct {
-	engine  *consensus.Engine
-	rng     *rand.Rand
-	given   map[event.ID]bool
-	ready   []*event.Event
-	waiting map[event.ID][]*event.Event // events that wait for a parent, by its ID
-	early   []*event.Event              // events that wait for their birth round
-	pending uint64
-}
-
-func newShuffler(events []*event.Event, engine *consensus.Engine, rng *rand.Rand) *shuffler {
-	s := &shuffler{engine: engine, rng: rng, given: map[event.ID]bool{}, waiting: map[event.ID][]*event.Event{}}
-	s.enqueue(events)
-	return s
-}
-
-// enqueue adds each event to s.ready, s.waiting or s.early.
-func (s *shuffler) enqueue(events []*event.Event) {
-	for _, e := range events {
-		if p := s.missing(e); p != nil {
-			s.waiting[p.ID] = append(s.waiting[p.ID], e)
-		} else if e.BirthRound > s.engine.Pending() {
-			s.early = append(s.early, e)
-		} else {
-			s.ready = append(s.ready, e)
-		}
-	}
-}
-
-// missing returns a parent that must come before the event, or nil.
-func (s *shuffler) missing(e *event.Event) *event.Parent {
-	for i := range e.Parents {
-		if p := &e.Parents[i]; !s.given[p.ID] && p.BirthRound >= s.engine.Ancient() {
-			return p
-		}
-	}
-	return nil
-}
-
-// next returns an event to insert next, or nil if none can be.
-func (s *shuffler) next() *event.Event {
-	if p := s.engine.Pending(); p != s.pending {
-		s.pending = p
-		s.sweep()
-	}
-	if len(s.ready) == 0 {
-		return nil
-	}
-	i, last := s.rng.IntN(len(s.ready)), len(s.ready)-1
-	e := s.ready[i]
-	s.ready[i] = s.ready[last]
-	s.ready = s.ready[:last]
-	s.given[e.ID()] = true
-	children := s.waiting[e.ID()]
-	delete(s.waiting, e.ID())
-	s.enqueue(children)
-	return e
-}
-
-// sweep checks all waiting events again after a round was decided.
-func (s *shuffler) sweep() {
-	all := s.early
-	for _, id := range slices.SortedFunc(maps.Keys(s.waiting), compareIDs) {
-		all = append(all, s.waiting[id]...)
-	}
-	s.early = nil
-	clear(s.waiting)
-	s.enqueue(all)
-}
-
-func compareIDs(a, b event.ID) int { return bytes.Compare(a[:], b[:]) }
 
 // shadow is an engine that was restored from a snapshot of a node's engine. It receives the same events and must decide
 // the same rounds.
