@@ -10,82 +10,54 @@ import (
 // Invariant is a condition that must hold in every run with at most f faulty members. A violation ends the run with a
 // Failure.
 type Invariant struct {
-	Number  int // number of the guarantee in docs/internals/testing.md
-	Name    string
-	Promise string
+	Number int // number of the guarantee in docs/internals/testing.md
+	Name   string
 }
 
-// Names of the invariants.
-const (
-	Agreement         = "agreement"
-	RoundsInOrder     = "rounds in order"
-	MatchesReference  = "engine equals reference"
-	AnyArrival        = "any order of arrival"
-	RoundsRise        = "rounds rise"
-	FameHolds         = "fame never flips"
-	EnoughJudges      = "judges"
-	FullTally         = "full tally"
-	OneBranch         = "one branch strongly seen"
-	ParentFirst       = "parent before child"
-	TimesIncrease     = "times increase"
-	TimeInRange       = "time in range"
-	OrderedOnce       = "ordered once"
-	OrderedIsHeld     = "ordered is held"
-	StaleNotOrdered   = "stale is never ordered"
-	EffectOnce        = "effect once"
-	StateFollowsLog   = "state follows the log"
-	StaleIsHeld       = "stale is held"
-	AncientRises      = "ancient only rises"
-	RestoredAlike     = "restored goes on alike"
-	AnchorsAgree      = "anchors agree"
-	NoBranch          = "no branch"
-	TakenInOnce       = "taken in once"
-	PersistBeforeSend = "persist before send"
-	Incarnation       = "incarnation"
-	BoundedMemory     = "memory"
-	LogHolds          = "log holds"
-	OneTrace          = "one trace"
-	Liveness          = "liveness"
-	Idle              = "idle"
-	FoundedByAll      = "founded by all"
-	NoPanic           = "no panic"
+// Names of the invariants. docs/internals/testing.md says what each of them promises. Those with number 0 are duties of a single node, on
+// which the others rely.
+var (
+	Agreement         = invariant(1, "agreement")
+	RoundsInOrder     = invariant(1, "rounds in order")
+	MatchesReference  = invariant(2, "engine equals reference")
+	AnyArrival        = invariant(3, "any order of arrival")
+	RoundsRise        = invariant(4, "rounds rise")
+	FameHolds         = invariant(5, "fame never flips")
+	EnoughJudges      = invariant(6, "judges")
+	FullTally         = invariant(7, "full tally")
+	OneBranch         = invariant(8, "one branch strongly seen")
+	ParentFirst       = invariant(9, "parent before child")
+	TimesIncrease     = invariant(9, "times increase")
+	TimeInRange       = invariant(10, "time in range")
+	OrderedOnce       = invariant(11, "ordered once")
+	OrderedIsHeld     = invariant(11, "ordered is held")
+	StaleNotOrdered   = invariant(11, "stale is never ordered")
+	StaleIsHeld       = invariant(11, "stale is held")
+	EffectOnce        = invariant(11, "effect once")
+	StateFollowsLog   = invariant(11, "state follows the log")
+	AncientRises      = invariant(12, "ancient only rises")
+	RestoredAlike     = invariant(13, "restored goes on alike")
+	AnchorsAgree      = invariant(13, "anchors agree")
+	NoBranch          = invariant(14, "no branch")
+	BoundedMemory     = invariant(15, "memory")
+	OneTrace          = invariant(16, "one trace")
+	Liveness          = invariant(17, "liveness")
+	Idle              = invariant(18, "idle")
+	TakenInOnce       = invariant(0, "taken in once")
+	PersistBeforeSend = invariant(0, "persist before send")
+	Incarnation       = invariant(0, "incarnation")
+	LogHolds          = invariant(0, "log holds")
+	FoundedByAll      = invariant(0, "founded by all")
+	NoPanic           = invariant(0, "no panic")
 )
 
-// Invariants lists all invariants, in the terms of docs/internals/consensus.md. Those with number 0 are duties of a single node, on which
-// the others rely.
-var Invariants = []Invariant{
-	{1, Agreement, "the events that each correct node orders, with times and judges, are a prefix of one common log"},
-	{1, RoundsInOrder, "rounds are decided one after the other"},
-	{2, MatchesReference, "the engine has the same results as the reference implementation"},
-	{3, AnyArrival, "a graph gives the same log in whichever order its events arrive"},
-	{4, RoundsRise, "an event's round is not below those of its parents"},
-	{5, FameHolds, "no two nodes decide the fame of a witness differently"},
-	{6, EnoughJudges, "the judges of a round come from a supermajority of members, at most one from each"},
-	{7, FullTally, "a voter that counts votes counts those of a supermajority"},
-	{8, OneBranch, "if a member has several witnesses in a round, at most one of them is strongly seen by any event"},
-	{9, ParentFirst, "a parent comes before its child in the order"},
-	{9, TimesIncrease, "consensus times strictly increase"},
-	{10, TimeInRange, "an event's consensus time lies between the times at which correct nodes first had it"},
-	{11, OrderedOnce, "an event is ordered at most once"},
-	{11, OrderedIsHeld, "every ordered event has been inserted by a correct node"},
-	{11, StaleNotOrdered, "an event that one correct node finds stale is ordered by no correct node"},
-	{11, StaleIsHeld, "a node only reports events as stale that it has inserted"},
-	{11, EffectOnce, "a transaction takes effect at most once for each time that a client submitted it"},
-	{11, StateFollowsLog, "a node's applied state matches the common log, even after crashes"},
-	{12, AncientRises, "the birth round below which events are ancient never falls"},
-	{13, RestoredAlike, "a node started from a snapshot decides the same rounds as one that kept running"},
-	{13, AnchorsAgree, "all correct nodes compute the same hash (anchor) for the snapshot of a round"},
-	{14, NoBranch, "a correct node never forks"},
-	{15, BoundedMemory, "the number of events that a node holds stays within the bounds in check.go"},
-	{16, OneTrace, "two runs with the same seed take the same steps"},
-	{17, Liveness, "after the faults have ended, all transactions of correct nodes are ordered within a bounded number of rounds"},
-	{18, Idle, "an idle cluster creates no events; it orders a single new transaction, and then is idle again"},
-	{0, TakenInOnce, "a node inserts each event at most once"},
-	{0, PersistBeforeSend, "a node only sends events that it has written to disk"},
-	{0, Incarnation, "the number of a node's run (incarnation) derives from the first event that it creates after a start"},
-	{0, LogHolds, "a reopened log has the written events without a gap, including all that no fault can have removed"},
-	{0, FoundedByAll, "in a new cluster with empty disks, no event is created before all members have started"},
-	{0, NoPanic, "nothing panics"},
+// Invariants lists all invariants.
+var Invariants []Invariant
+
+// invariant adds an invariant to Invariants, and returns its name.
+func invariant(number int, name string) string {
+	Invariants = append(Invariants, Invariant{number, name})
+	return name
 }
 
 // Failure is the error of a run that violated an invariant.
