@@ -125,18 +125,11 @@ func (l *liar) adopt(events ...*event.Event) {
 	})
 }
 
-// tell sends events to a member without consulting the scheme.
-func (l *liar) tell(to int, events ...*event.Event) {
-	if to != l.index && len(events) > 0 {
-		l.w.net.send(l.index, to, &event.Message{Events: events})
-	}
-}
-
-// tellAll sends events to the members for which choose returns true.
+// tellAll sends events to the other members for which choose returns true, without consulting the scheme.
 func (l *liar) tellAll(choose func(to int) bool, events ...*event.Event) {
 	for to := range l.w.members {
-		if choose(to) {
-			l.tell(to, events...)
+		if choose(to) && to != l.index && len(events) > 0 {
+			l.w.net.send(l.index, to, &event.Message{Events: events})
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"slices"
-
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
@@ -170,7 +168,7 @@ func (p *puppet) otherParents() []event.Parent {
 		}
 		parents = append(parents, c)
 	}
-	return slices.Clip(parents)
+	return parents
 }
 
 // lie falsifies a claim about a parent, or names one that does not exist.

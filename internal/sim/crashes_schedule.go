@@ -72,7 +72,7 @@ func (h *host) crashAndRestart() {
 	}
 	sc := &h.w.sc
 	h.crash()
-	h.damageDisk(sc.Fate)
+	h.damageDisk()
 	away := h.w.between(sc.Away/2, sc.Away+1)
 	if sc.forgets() {
 		away += minDowntime
@@ -81,8 +81,8 @@ func (h *host) crashAndRestart() {
 }
 
 // damageDisk damages the disk as the scenario says.
-func (h *host) damageDisk(fate Fate) {
-	switch fate {
+func (h *host) damageDisk() {
+	switch h.w.sc.Fate {
 	case PowerLost:
 		h.disk.stop(true)
 	case Wiped:

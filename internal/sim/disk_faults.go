@@ -30,7 +30,7 @@ func (h *host) newDisk() disk {
 func (h *host) openDisk() (f diskEvents, ok bool) {
 	h.watchDisk()
 	f, err := h.disk.open()
-	corrupt := (*store.CorruptError)(nil)
+	_, corrupt := errors.AsType[*store.CorruptError](err)
 	switch {
 	case h.crashedInIO():
 		return f, false
@@ -39,7 +39,7 @@ func (h *host) openDisk() (f diskEvents, ok bool) {
 	case errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOSPC):
 		h.crashAndRestart()
 		return f, false
-	case errors.As(err, &corrupt) && h.w.sc.Fate == Rotten:
+	case corrupt && h.w.sc.Fate == Rotten:
 		h.w.say("%s cannot use what its disk holds: %v", picture.Name(h.index), err)
 		h.disk = h.newDisk()
 		return h.openDisk()

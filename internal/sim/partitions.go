@@ -96,8 +96,6 @@ func (w *World) tellCuts() {
 
 // heal ends all cuts.
 func (w *World) heal() {
-	for i := range w.net.cut {
-		clear(w.net.cut[i])
-	}
+	w.cutAll(func(_, _ int) bool { return false })
 	w.eachHost((*host).connectAll)
 }

@@ -47,11 +47,8 @@ func kinds() []kind {
 
 // faultKinds returns the kinds that the kind "turns" builds on.
 func faultKinds() []kind {
-	return slices.Concat(mixedKinds, networkKinds, clockKinds, pauseKinds, crashKinds, liarKinds)
+	return slices.Concat([]kind{{"mixed", 10, mixed}}, networkKinds, clockKinds, pauseKinds, crashKinds, liarKinds)
 }
-
-// mixedKinds combine faults of all classes.
-var mixedKinds = []kind{{"mixed", 10, mixed}}
 
 // Random returns the scenario of a seed. The seed also determines its kind.
 func Random(seed uint64) Scenario {

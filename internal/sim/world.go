@@ -130,8 +130,10 @@ func (w *World) Run() (Result, *Failure) {
 		w.steps++
 		a.do()
 		w.watchCuts()
-		if w.steps > maxSteps {
-			w.abortLongRun()
+		if w.steps > maxSteps && w.sc.Safety {
+			w.check.done = true
+		} else if w.steps > maxSteps {
+			w.check.fail(Liveness, "the run does not end")
 		}
 	}
 	w.crossCheck()
@@ -149,15 +151,6 @@ func (w *World) Run() (Result, *Failure) {
 	}
 	w.trace.Sum(r.Trace[:0])
 	return r, nil
-}
-
-// abortLongRun ends a run that took too many steps.
-func (w *World) abortLongRun() {
-	if w.sc.Safety {
-		w.check.done = true
-		return
-	}
-	w.check.fail(Liveness, "the run does not end")
 }
 
 // maxSteps ends a run in which nodes keep exchanging messages without progress.
