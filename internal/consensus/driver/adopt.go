@@ -24,7 +24,7 @@ import (
 //     receiver cannot report it to a creator that has lost its data; but that creator asks other members too. The
 //     receiver's own last event is reported by n−f members and added with AddLast. Because of the signatures, a faulty
 //     peer can only invent events of its own.
-//   - Signatures are not part of IDs. The receiver verifies them with EachEvent.
+//   - Signatures are not part of IDs. The receiver verifies those of Events and Last.
 
 // Check returns an error if the snapshot is malformed for a cluster of the given size. It must be called before the snapshot is used. It
 // accepts snapshots of decided rounds and those made by Beginning. It does not verify that the snapshot belongs to the cluster; Adopt does
@@ -186,11 +186,9 @@ func (s *Snapshot) AddLast(e *event.Event) {
 
 // EachEvent calls f for every event of the snapshot. It stops at the first error and returns it.
 func (s *Snapshot) EachEvent(f func(*event.Event) error) error {
-	for _, list := range [][]*event.Event{s.Events, s.Last} {
-		for _, e := range list {
-			if err := f(e); err != nil {
-				return err
-			}
+	for _, e := range slices.Concat(s.Events, s.Last) {
+		if err := f(e); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package driver
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -24,11 +25,7 @@ type Snapshot struct {
 
 // Beginning returns the snapshot of an empty graph that starts after the given round and consensus time, in ns since 1970.
 func Beginning(round uint64, time int64) Snapshot {
-	s := Snapshot{Snapshot: consensus.Snapshot{Round: round, Time: time}}
-	for range margin {
-		s.Thresholds = append(s.Thresholds, round+1)
-	}
-	return s
+	return Snapshot{Snapshot: consensus.Snapshot{Round: round, Time: time}, Thresholds: slices.Repeat([]uint64{round + 1}, margin)}
 }
 
 // begins reports whether the snapshot is of a graph that follows an earlier one and has no decided round yet.
