@@ -34,7 +34,7 @@ func (n *Node) Backup(ctx context.Context, of backup.Source, to io.Writer) error
 		zap.Duration("waited", time.Since(begun)))
 	records := func(f func(key, value []byte) error) error {
 		defer c.Close() // writing the history may take hours, and an open checkpoint blocks log purges and the growth of the state file
-		return c.each(f)
+		return c.Records(nil, f)
 	}
 	if err := of.Write(ctx, to, n.notes.Links, c.offer(), records); err != nil {
 		return fmt.Errorf("write a backup: %w", err)

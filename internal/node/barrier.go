@@ -51,9 +51,9 @@ func (n *Node) completeBarrier(b barrier, r *replica.Result) {
 
 // Drain waits until this node has applied everything that was submitted here, or acknowledged on any node, before the call. If the node is
 // then stopped, a copy of its data directory contains all of that. Drain returns early if there is no quorum, or when ctx is done.
-func (n *Node) Drain(ctx context.Context) {
-	_ = n.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // this no-op is ordered after all earlier transactions
-	for count := 1; count > 0 && n.Quorum(); count, _ = n.pool.Load() {
+func (h *Host) Drain(ctx context.Context) {
+	_ = h.pool.Submit(ctx, fair.Key{}, &replica.Tick{}, replica.Token{}) // this no-op is ordered after all earlier transactions
+	for n, count := h.Node(), 1; count > 0 && n.Quorum(); count, _ = h.pool.Load() {
 		if !pace.Sleep(ctx, time.Millisecond) {
 			return
 		}

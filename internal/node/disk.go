@@ -34,11 +34,7 @@ type Disk interface {
 	Purge(ctx context.Context, mark uint64) error
 	Purged() uint64
 	Aside() []string
-	Archive
-}
-
-// Archive is the part of a Disk from which the node starts, serves its peers, and installs their checkpoints.
-type Archive interface {
+	// With the remaining methods the node starts, serves its peers, and installs their checkpoints.
 	Recovered() store.Recovered
 	// View returns the last checkpoint. NewImport collects a checkpoint that is being fetched.
 	View() (*store.View, error)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"sync/atomic"
-	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/node/applier"
@@ -98,9 +97,6 @@ func (h *Host) Idle() bool { return h.Node().Idle() }
 // Status returns the node's current status.
 func (h *Host) Status() Status { return h.Node().Status() }
 
-// SystemTime converts a time of the state machine to a time of the system clock.
-func (h *Host) SystemTime(at int64) time.Time { return h.Node().SystemTime(at) }
-
 // Absent returns the members that the node waits for before it starts a new cluster for the first time ("founds" it).
 func (h *Host) Absent() []int {
 	if p := h.Node().driverStatus.Load(); p != nil {
@@ -114,9 +110,6 @@ func (h *Host) Found() (without []int, err error) { return h.Node().Found() }
 
 // LeaveOut records that the operator agrees to raise the machine level without these members.
 func (h *Host) LeaveOut(members []int) error { return h.Node().LeaveOut(members) }
-
-// Drain waits until the node has applied everything submitted or acknowledged before the call.
-func (h *Host) Drain(ctx context.Context) { h.Node().Drain(ctx) }
 
 // Confirm waits until the cluster has ordered a command of this node. The error says why that did not happen.
 func (h *Host) Confirm(ctx context.Context) error {

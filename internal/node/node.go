@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"sync/atomic"
 
@@ -32,8 +31,7 @@ type Transport interface {
 	// Send puts a message into the peer's queue and never blocks. It reports false if the message was dropped; others in the queue
 	// may then be lost too.
 	Send(to int, m *event.Message) bool
-	// Request sends a request to a connected peer, whose node answers it with Serve. The caller closes the answer.
-	Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error)
+	transfer.Requester // the peer's node answers with Serve
 }
 
 // Consumer receives the results of applied transactions.

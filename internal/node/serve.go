@@ -164,9 +164,6 @@ func (c *certified) offer() *checkpoint.Offer {
 	return &checkpoint.Offer{Meta: c.Meta, Records: c.Count, Votes: c.votes, Base: c.Base}
 }
 
-// each calls f with each record.
-func (c *certified) each(f func(key, value []byte) error) error { return c.Records(nil, f) }
-
 // openCertified returns the last checkpoint if it is of the given round or later and has at least that many votes, and nil otherwise.
 func (s *server) openCertified(round uint64, votes int) (*certified, error) {
 	n := s.node

@@ -183,8 +183,8 @@ var stateNames = [...]string{
 }
 
 // SystemTime converts a time of the state machine (replica.Result.Time) to a time of the system clock.
-func (n *Node) SystemTime(at int64) time.Time {
-	return time.Unix(0, n.cfg.Clock.System(at+n.applied.Gaps.Load())).UTC()
+func (h *Host) SystemTime(at int64) time.Time {
+	return time.Unix(0, h.Node().cfg.Clock.System(at+h.applied.Gaps.Load())).UTC()
 }
 
 // ClockTolerance is how far the system's clock may differ from those of the other members before a warning is logged.

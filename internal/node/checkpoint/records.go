@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"iter"
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/replica"
@@ -73,7 +72,7 @@ func (each Records) Check(hash [sha256.Size]byte) error {
 // Machine loads a state machine from the records, for a cluster that was founded with that many members.
 func (each Records) Machine(members int) (*replica.Machine, error) {
 	var failed error
-	records := iter.Seq2[[]byte, []byte](func(yield func(key, value []byte) bool) {
+	m, err := replica.Load(members, replica.DefaultLimits, func(yield func(key, value []byte) bool) {
 		failed = each(func(key, value []byte) error {
 			if !yield(key, value) {
 				return errStop
@@ -81,7 +80,6 @@ func (each Records) Machine(members int) (*replica.Machine, error) {
 			return nil
 		})
 	})
-	m, err := replica.Load(members, replica.DefaultLimits, records)
 	if failed != nil && !errors.Is(failed, errStop) {
 		return nil, failed
 	}
