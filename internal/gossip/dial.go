@@ -135,18 +135,18 @@ const noCommonProtocol quic.TransportErrorCode = 0x100 + 120
 // dialFailed logs a failed attempt and adjusts the backoff. A peer that is simply down is only logged once the pauses have reached
 // their maximum.
 func (p *peer) dialFailed(err error, b *pace.Backoff) {
-	var transport *quic.TransportError
+	transport, ok := errors.AsType[*quic.TransportError](err)
 	switch {
 	case errors.Is(err, errRefused):
 	case errors.Is(err, context.Canceled): // the peer's address has changed
 	case blamed(err):
 		b.SkipToMax()
 		p.notices.blocksUs.warn(p.log(), "peer blocks this node for a while", zap.Error(err))
-	case errors.As(err, &transport) && transport.Remote && transport.ErrorCode == noCommonProtocol:
+	case ok && transport.Remote && transport.ErrorCode == noCommonProtocol:
 		b.SkipToMax()
 		p.notices.differs.warn(p.log(), "peer speaks another version", zap.Strings("versions", p.t.offered()),
 			zap.String("hint", "run the newer of the two releases on both nodes"), zap.Error(err))
-	case errors.As(err, &transport) && transport.Remote && transport.ErrorCode.IsCryptoError():
+	case ok && transport.Remote && transport.ErrorCode.IsCryptoError():
 		b.SkipToMax()
 		p.notices.refusesUs.warn(p.log(), "peer refuses this node's key", zap.Error(err),
 			zap.String("address_book", p.t.bookHex))
