@@ -77,17 +77,18 @@ func New(t testing.TB, config Config) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, config: config}
 	c.makeDir()
-	var public, private []int
+	var private []int
 	if config.Behind {
 		c.Network = newNetwork(t, config.Nodes+config.Spares, config.Seed)
-		public, private = c.Network.ports()
+		c.public, private = c.Network.ports()
 	} else {
-		public = kit.FreePorts(t, config.Nodes+config.Spares, "udp")
-		private = public
+		c.public = kit.FreePorts(t, config.Nodes+config.Spares, "udp")
+		private = c.public
 	}
-	c.public = public
-	c.writeAddressBook(public[:config.Nodes])
-	c.writeFiles()
+	c.writeAddressBook(c.public[:config.Nodes])
+	for name, text := range config.Files {
+		kit.Must(t, os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600))
+	}
 	c.startAll(private)
 	return c
 }
@@ -220,12 +221,4 @@ func (n *Node) Trust() *tls.Config {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certificate)
 	return &tls.Config{RootCAs: roots, ServerName: "localhost"}
-}
-
-// writeFiles writes what Config.Files adds to the configuration.
-func (c *Cluster) writeFiles() {
-	c.t.Helper()
-	for name, text := range c.config.Files {
-		kit.Must(c.t, os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600))
-	}
 }

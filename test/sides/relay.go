@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -93,12 +94,10 @@ func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
 		if !l.passesAnswer(r.fault.Load()) {
 			continue
 		}
-		select {
-		case <-time.After(time.Duration(r.delay.Load())):
-			_, _ = bridge.Write(buffer[:n]) // the other direction notices a failure
-		case <-ctx.Done():
+		if !pace.Sleep(ctx, time.Duration(r.delay.Load())) {
 			return
 		}
+		_, _ = bridge.Write(buffer[:n]) // the other direction notices a failure
 	}
 }
 

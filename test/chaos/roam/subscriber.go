@@ -10,17 +10,17 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
 // Subscriber subscribes to all messages of the test and records each one that it receives.
 type Subscriber struct {
 	roamer
-	qos        byte
-	filter     string
-	held       map[uint16]bool // packet identifiers of received QoS 2 messages that still await their PUBREL
-	subscribed bool
-	ready      chan struct{} // closed once it has subscribed
+	qos    byte
+	filter string
+	held   map[uint16]bool // packet identifiers of received QoS 2 messages that still await their PUBREL
+	ready  chan struct{}   // closed once it has subscribed
 
 	got  []verdict.Delivery       // guarded by mu
 	seen map[verdict.Message]bool // the messages that have arrived; guarded by mu
@@ -48,7 +48,7 @@ func (s *Subscriber) Subscribed() <-chan struct{} { return s.ready }
 func (s *Subscriber) Run(ctx context.Context) { s.run(ctx, s.serve) }
 
 func (s *Subscriber) serve(ctx context.Context, l *link) (done bool) {
-	if !s.subscribed {
+	if !pace.Closed(s.ready) {
 		wish := &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: s.filter, QoS: s.qos}}}
 		if l.send(wish) != nil {
 			return false
@@ -94,11 +94,10 @@ func (s *Subscriber) handle(l *link, packet mqtt.Packet) bool {
 }
 
 func (s *Subscriber) accepted(p *mqtt.Suback) {
-	if s.subscribed || len(p.Codes) != 1 || byte(p.Codes[0]) != s.qos {
+	if pace.Closed(s.ready) || len(p.Codes) != 1 || byte(p.Codes[0]) != s.qos {
 		s.complainNow("SUBSCRIBE is answered by %v", p.Codes)
 		return
 	}
-	s.subscribed = true
 	close(s.ready)
 }
 
