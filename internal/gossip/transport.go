@@ -152,7 +152,6 @@ func (t *Transport) Run(ctx context.Context) error {
 	return err
 }
 
-// start starts the goroutines.
 func (t *Transport) start(ctx context.Context, listener *quic.Listener) {
 	t.wg.Go(func() {
 		if err := t.accept(ctx, listener); ctx.Err() == nil {

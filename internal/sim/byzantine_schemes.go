@@ -22,7 +22,6 @@ type equivocator struct {
 	sides  []bool // by member: true if that member is sent the second branch
 }
 
-// made implements scheme.
 func (q *equivocator) made(l *liar, e *event.Event) {
 	var f *event.Event
 	switch {
@@ -70,7 +69,6 @@ func (l *liar) preview(parents []event.Parent) consensus.Preview {
 	return l.driver.Engine().Preview(l.index, ids)
 }
 
-// show implements scheme.
 func (q *equivocator) show(l *liar, e *event.Event, to int) *event.Event {
 	if q.second != nil && e.Creator == l.index && e.Seq >= q.start && q.branch[e.ID()] != q.sides[to] {
 		return nil
@@ -95,7 +93,6 @@ type bomber struct {
 	late []*event.Event // its latest events, genuine and forged
 }
 
-// made implements scheme.
 func (b *bomber) made(l *liar, e *event.Event) {
 	b.late = append(b.late, e)
 	if len(b.late) > 4*puppetMemory {
@@ -132,7 +129,6 @@ type withholder struct {
 // forever is a lead that is never reached, so events are withheld for ever.
 const forever = 1 << 40
 
-// made implements scheme.
 func (h *withholder) made(l *liar, e *event.Event) {
 	if len(h.held) == 0 {
 		if !l.isWitness(e) {
@@ -143,7 +139,6 @@ func (h *withholder) made(l *liar, e *event.Event) {
 	h.held = append(h.held, e)
 }
 
-// received implements scheme.
 func (h *withholder) received(l *liar, e *event.Event) {
 	if len(h.held) == 0 || l.roundOf(e) < h.round+h.lead || !l.isWitness(e) {
 		return
@@ -157,7 +152,6 @@ func (h *withholder) received(l *liar, e *event.Event) {
 	h.held = nil
 }
 
-// show implements scheme.
 func (h *withholder) show(l *liar, e *event.Event, _ int) *event.Event {
 	if len(h.held) > 0 && e.Creator == l.index && e.Seq >= h.held[0].Seq {
 		return nil
@@ -171,14 +165,12 @@ type onePeerSender struct {
 	confidant int
 }
 
-// made implements scheme.
 func (c *onePeerSender) made(l *liar, _ *event.Event) {
 	if c.confidant == l.index || l.w.chance(0.05) {
 		c.confidant = (l.index + 1 + l.w.rng.IntN(len(l.w.members)-1)) % len(l.w.members)
 	}
 }
 
-// show implements scheme.
 func (c *onePeerSender) show(l *liar, e *event.Event, to int) *event.Event {
 	if e.Creator == l.index && to != c.confidant {
 		return nil
@@ -189,7 +181,6 @@ func (c *onePeerSender) show(l *liar, e *event.Event, to int) *event.Event {
 // signer sends each member a different signature of the same event.
 type signer struct{ open }
 
-// show implements scheme.
 func (signer) show(l *liar, e *event.Event, to int) *event.Event {
 	if e.Creator != l.index {
 		return e
@@ -202,7 +193,6 @@ func (signer) show(l *liar, e *event.Event, to int) *event.Event {
 // forgedOnly withholds the events that the liar's driver has created. Schemes that replace those events embed it.
 type forgedOnly struct{ open }
 
-// show implements scheme.
 func (forgedOnly) show(l *liar, e *event.Event, _ int) *event.Event {
 	if e.Creator == l.index && !l.forged[e.ID()] {
 		return nil
@@ -217,7 +207,6 @@ type rewriter struct {
 	last  *event.Event                     // the last event of the chain that it sends
 }
 
-// made implements scheme.
 func (m *rewriter) made(l *liar, e *event.Event) {
 	f := l.forge(e, func(f *event.Event) {
 		setSelfParent(f, m.last)
@@ -309,7 +298,6 @@ func newCoinSplitter() *coinSplitter {
 	return c
 }
 
-// received implements scheme.
 func (c *coinSplitter) received(l *liar, e *event.Event) {
 	if l.isWitness(e) && e.Creator != l.index {
 		c.coins[l.roundOf(e)] += 2*int(e.Coin&1) - 1
@@ -325,7 +313,6 @@ type flooder struct {
 // flood is the number of events that a flooder adds for each valid one.
 const flood = 10
 
-// made implements scheme.
 func (d *flooder) made(l *liar, e *event.Event) {
 	events := make([]*event.Event, 0, flood)
 	for range flood {
@@ -362,7 +349,6 @@ type colluder struct {
 	count int
 }
 
-// made implements scheme.
 func (c *colluder) made(l *liar, e *event.Event) {
 	if l.index > 0 || l.w.now < c.next {
 		return

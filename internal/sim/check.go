@@ -233,7 +233,6 @@ func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
 	}
 }
 
-// status checks a node's status.
 func (c *checker) status(h *host) {
 	s := h.driver.Status()
 	n := c.w.sc.Members

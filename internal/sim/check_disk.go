@@ -41,7 +41,6 @@ func (l *expected) flushed(err error) {
 	}
 }
 
-// powerLost records a power failure.
 func (l *expected) powerLost() { l.unsure(l.safe) }
 
 // corrupted records that any byte may have been corrupted, so that the entries of written from the given index on may be lost.

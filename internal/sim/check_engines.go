@@ -139,7 +139,6 @@ func (c *checker) updateShadow(h *host, r *driver.Ready) {
 	}
 }
 
-// startShadow starts a shadow of a node.
 func (c *checker) startShadow(h *host) {
 	cfg := consensus.Config{Members: c.w.sc.Members, Mutation: c.w.sc.Mutation}
 	engine, err := consensus.Restore(cfg, h.driver.Engine().Snapshot())

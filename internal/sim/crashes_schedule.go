@@ -15,7 +15,6 @@ const minDowntime = 3e9
 // outageBefore is the latest time at which an outage begins, in ns from the start.
 const outageBefore = 3e9
 
-// scheduleCrashes schedules crashes.
 func (w *World) scheduleCrashes() {
 	for i := range w.sc.Stopped {
 		victim := w.members[w.sc.liars()+i].hosts[0]
@@ -190,7 +189,6 @@ var pauseKinds = []kind{{"pauses", 1, func(s *Scenario, r *rand.Rand) {
 	s.PauseGap = 2*s.Pause + 20*s.Delay
 }}}
 
-// schedulePauses schedules the pauses.
 func (w *World) schedulePauses() {
 	if w.sc.Pause == 0 {
 		return

@@ -20,7 +20,6 @@ const (
 // unsynced is the length, in ns, of the period before a power failure in which own events may have been sent without reaching the disk.
 const unsynced = 2e9
 
-// ownEventsStatus returns the current Memory value.
 func (d *Driver) ownEventsStatus() Memory {
 	answered, met := d.answers()
 	switch {

@@ -95,7 +95,6 @@ func (d *Driver) wantUnasked(peer int) {
 	}
 }
 
-// allowRequests allows requests to the peer again.
 func (d *Driver) allowRequests(peer int) {
 	p := &d.peers[peer]
 	p.asked, p.nextRequest = 0, 0

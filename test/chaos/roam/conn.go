@@ -86,13 +86,11 @@ func (l *link) read() {
 	}
 }
 
-// send writes a packet.
 func (l *link) send(p mqtt.Packet) error {
 	l.conn.SetWriteDeadline(time.Now().Add(writeWithin))
 	return l.conn.Send(p)
 }
 
-// close ends the connection.
 func (l *link) close() {
 	l.conn.Close()
 	close(l.quit)
