@@ -278,7 +278,7 @@ func (d *decoder) banReason() string {
 }
 
 func (d *decoder) suspect() *Suspect {
-	s := &Suspect{Withdraw: d.flags(2) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
+	s := &Suspect{Withdraw: d.flags(suspectEnd) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
 	if s.Incarnation == 0 {
 		d.Fail("incarnation 0 is invalid")
 	}

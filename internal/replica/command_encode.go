@@ -67,6 +67,12 @@ const (
 	endEnd
 )
 
+// The flags of a Suspect's encoding.
+const (
+	suspectWithdraw = 1 << iota
+	suspectEnd
+)
+
 // The options of a subscription's encoding. The two lowest bits are the QoS. The retain handling takes two bits as well.
 const (
 	optionNoLocal = 1 << (iota + 2)
@@ -191,7 +197,7 @@ func (t *BanTarget) appendTarget(dst []byte) []byte {
 
 // Append implements Command.
 func (c *Suspect) Append(dst []byte) []byte {
-	dst = append(dst, kindSuspect, bit(c.Withdraw, 1))
+	dst = append(dst, kindSuspect, bit(c.Withdraw, suspectWithdraw))
 	return appendNumbers(dst, uint64(c.Member), c.Incarnation)
 }
 
