@@ -56,17 +56,30 @@ const (
 	gcCheckInterval = time.Second
 )
 
+// After a smaller burst, such as many clients connecting, memory is returned once the process has been nearly still for a while. By then
+// the silent connections have given up their goroutines.
+const (
+	smallBurst  = 32 << 20  // bytes allocated
+	stillBytes  = 512 << 10 // bytes allocated between two checks
+	stillChecks = 10
+)
+
 // gcTuner decides how much garbage the heap may have.
 type gcTuner struct {
 	allocated uint64 // total bytes allocated, at the last check
 	released  uint64 // total bytes allocated when memory was last returned to the system
+	still     int    // checks in a row that found fewer than stillBytes allocated
 }
 
 // check returns the value for GOGC, and whether to return memory to the system now, which happens once after each burst of allocation.
 func (w *gcTuner) check(live, allocated uint64) (percent int, release bool) {
 	quiet := allocated-w.allocated < idleBytes
+	if w.still++; allocated-w.allocated >= stillBytes {
+		w.still = 0
+	}
 	w.allocated = allocated
-	if release = quiet && live > allowedGarbage && allocated-w.released > allowedGarbage; release {
+	burst := allocated - w.released
+	if release = quiet && live > allowedGarbage && burst > allowedGarbage || w.still == stillChecks && burst > smallBurst; release {
 		w.released = allocated
 	}
 	return int(min(max(100*allowedGarbage/max(live, 1), minGCPercent), 100)), release

@@ -52,3 +52,20 @@ func TestALargeHeapKeepsLittleGarbage(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryIsReturnedOnceWhenASmallBurstIsOver(t *testing.T) {
+	for burst, want := range map[uint64]int{smallBurst / 2: 0, 2 * smallBurst: 1} {
+		var w gcTuner
+		releases := 0
+		for i := range uint64(10 * stillChecks) {
+			if _, release := w.check(burst, burst+i<<10); release {
+				if releases++; i < stillChecks {
+					t.Errorf("memory is returned at check %d", i)
+				}
+			}
+		}
+		if releases != want {
+			t.Errorf("after %d bytes, memory is returned %d times, want %d", burst, releases, want)
+		}
+	}
+}

@@ -21,6 +21,10 @@ import (
 // the bound in bytes also bounds the number of transactions.
 const transactionOverhead = 256
 
+// workFlight is the flight (from entering an event to being applied) at which a transaction's work counts half in the window. Where flights
+// are long, the applier has time for more in each, and others hardly notice it.
+const workFlight = 4 * time.Millisecond
+
 // credit is how many bytes, with overhead, a client that submits little may send ahead of clients that always have commands waiting.
 const credit = 1 << 20
 
@@ -176,6 +180,7 @@ func (p *Pool) launch(t *transaction, now time.Duration) {
 	if t.large() {
 		p.bulk.take(t.size(), now)
 	} else {
+		t.work /= int32(1 + min(p.bulk.shortest, time.Second)/workFlight)
 		p.window.take(int(t.cost + t.work))
 	}
 }
