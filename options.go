@@ -122,6 +122,14 @@ type Options struct {
 	// session. Set this on all nodes. It takes effect once the cluster is at machine level 7.
 	BindClientIDs bool `flag:"bind-client-ids" help:"refuse a client whose id belongs to another user's session"`
 
+	// Give $delayed/, $exclusive/, $queue/ and $SYS/brokers/ the meanings that they have in EMQX. Network clients then cannot join work
+	// queues. Set this on all nodes.
+	EMQXTopics bool `flag:"emqx-topics" help:"give $delayed/, $exclusive/, $queue/ and $SYS/brokers/ the meanings that they have in EMQX"`
+
+	// Retain each birth message of Sparkplug B below $sparkplug/certificates/, as an aware broker does. Set this on all nodes. It takes
+	// effect once the cluster is at machine level 7.
+	Sparkplug bool `flag:"sparkplug" help:"retain the birth messages of Sparkplug B below $sparkplug/certificates/"`
+
 	// Close a refused connection without telling the client why.
 	SilentConnectErrors bool `flag:"silent-connect-errors" help:"close a refused connection without saying why"`
 

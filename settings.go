@@ -67,6 +67,8 @@ func (l *limits) Change(values map[string]string) error {
 // configureBroker copies the broker's settings into c.
 func (o *Options) configureBroker(c *broker.Config) {
 	c.BindClientIDs = o.BindClientIDs
+	c.EMQXTopics = o.EMQXTopics
+	c.Sparkplug = o.Sparkplug
 	c.SysInterval = o.SysInterval
 	c.ConnectTimeout = o.ConnectTimeout
 	c.MaxConnections = o.MaxConnections

@@ -36,6 +36,9 @@ func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
 	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
 		return false
 	}
+	if c.broker.config.Sparkplug && !empty && strings.HasPrefix(name, topic.CertificatePrefix) { // only a birth may set a certificate
+		return false
+	}
 	plain := isReserved(name) && !c.broker.hasQueues()
 	return c.decide(users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
@@ -149,7 +152,11 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 
 // mayReceiveOriginal checks messages that a bridge failed to pass on, and published under replica.RefusedPrefix instead. A client gets such
 // a message only if it may read the original topic. No client gets one that is being sent back to its bridge (replica.ResendPrefix).
+// The copy of a Sparkplug birth needs the right to the original too.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
+	if c.broker.config.Sparkplug && strings.HasPrefix(name, topic.CertificatePrefix) {
+		return c.rights.MayReceive(c.user, c.id, name[len(topic.CertificatePrefix):])
+	}
 	if !strings.HasPrefix(name, topic.ProgramPrefix) {
 		return true
 	}

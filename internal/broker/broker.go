@@ -42,6 +42,7 @@ type Broker struct {
 	arrivals   *netio.Arrivals
 	calls      *hookcall.Watcher
 	proof      claimProof
+	emqxLogged sync.Map // the prefixes that client.speaksEMQX has logged
 
 	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 
@@ -99,6 +100,12 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 		group.Go(func() error { return b.accept(ctx, l) })
 	}
 	group.Go(func() error { b.runSystemTopics(ctx); return nil })
+	if b.config.EMQXTopics {
+		group.Go(func() error {
+			_ = b.config.State.Do(func(m *replica.Machine) { b.machine = m }) // fails only if the node has stopped
+			return nil
+		})
+	}
 	group.Go(func() error { b.followUsers(ctx); return nil })
 	group.Go(func() error { b.keepProving(ctx); return nil })
 	group.Go(func() error {

@@ -22,6 +22,7 @@ type dispatcher struct {
 	leaving  map[string]chan struct{} // by client id: closed when that client's connection to another node ends
 	progress progressClients
 	clock    streamClock
+	machine  *replica.Machine // for publishEvents; nil without Config.EMQXTopics
 
 	now      int64                       // when the current batch of results arrived, as a value of Broker.elapsed
 	serial   uint64                      // counts the messages that were matched; identifies the current one
@@ -96,6 +97,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		}
 		if d.watches.Len() > 0 {
 			d.tellWatchers(r)
+		}
+		if d.machine != nil {
+			d.publishEvents(r)
 		}
 		if d.work >= wakeEvery {
 			d.wakeAll()

@@ -148,7 +148,11 @@ func indexOf(effects []replica.Effect, kind replica.Kind) int {
 // those of wills.
 func ownEffect(r *replica.Result) int {
 	for i := len(r.Effects) - 1; i >= 0 && r.Outcome == replica.Applied && r.Timer == 0; i-- {
-		if kind := r.Effects[i].Kind; kind == replica.Deliver || kind == replica.Direct || kind == replica.Undeliverable {
+		e := &r.Effects[i]
+		if e.Kind == replica.Deliver && r.Answer != nil && e.Number != r.Answer.Number { // the copy of a Sparkplug birth
+			continue
+		}
+		if kind := e.Kind; kind == replica.Deliver || kind == replica.Direct || kind == replica.Undeliverable {
 			return i
 		}
 	}

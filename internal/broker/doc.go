@@ -23,6 +23,7 @@
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together
 //	limits          users' shares of the node, and memory for long packets
+//	emqx            EMQX's special topics, translated into our own
 //	hooks           functions of an embedding program
 //	admin           commands and views for operators
 //	stats, trace    counters, lost messages, traces

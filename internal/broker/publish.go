@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -81,7 +82,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 		}
 	}
 	var bad error
-	if topic.IsForm(p.Topic) || len(p.Forward) > 0 && replica.MayInstruct(p.Forward) {
+	if p.Topic = c.fromEMQXTopic(p.Topic); topic.IsForm(p.Topic) || len(p.Forward) > 0 && replica.MayInstruct(p.Forward) {
 		bad = u.readInstructions(p, &token)
 	}
 	if u.isDuplicate(p) {
@@ -211,6 +212,10 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 		}
 	}
 	u.publish.Instructions = instructed.instructions()
+	if c.broker.config.Sparkplug && topic.IsBirth(u.publish.Message.Topic) && c.broker.hasShares() {
+		u.publish.Instructions = cmp.Or(u.publish.Instructions, &replica.Instructions{})
+		u.publish.Instructions.Certify = true
+	}
 	if admit := c.broker.config.Admit; admit != nil {
 		if code, order := admit(&u.publish.Message); !order {
 			return u.answerUnadmitted(token, code)

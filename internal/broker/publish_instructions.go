@@ -239,6 +239,7 @@ func instructedBy(token replica.Token) *instructed {
 
 // readWill takes the instructions out of the client's will.
 func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
+	m.Topic = h.client.fromEMQXTopic(m.Topic)
 	in, err := h.client.readInstructions(m)
 	if in != nil && (in.Once != "" || in.reply) {
 		err = errWill

@@ -27,6 +27,9 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	if wantsReceipt(p) {
 		return c.sendReceipt(p)
 	}
+	for i := range p.Subscriptions {
+		p.Subscriptions[i].Filter = c.fromEMQXFilter(p.Subscriptions[i].Filter)
+	}
 	if c.bridge {
 		forBridge(p.Subscriptions)
 	}
@@ -187,6 +190,7 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Filters))
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), isUnsubscribe: true, queues: c.broker.hasQueues()}
 	for i, filter := range p.Filters {
+		filter = c.fromEMQXFilter(filter)
 		if _, _, valid := topic.Parse(filter); !valid {
 			q.codes[i] = mqtt.TopicFilterInvalid
 			continue

@@ -45,15 +45,21 @@ func (d *dispatcher) publishSystem(m *replica.Machine) {
 	now := d.broker.elapsed()
 	for _, v := range d.systemValues() {
 		message := v.message()
-		d.matchLocal(message.Topic, "")
-		m.Matching(message.Topic, func(client string, id uint32, s replica.Subscription) {
-			if c := d.byID[client]; c != nil && c.persistent {
-				d.match(c, subscription{id: id, qos: s.QoS, retainAsPublished: s.RetainAsPublished})
-			}
-		})
+		d.matchSystem(m, message.Topic)
 		d.deliverToHits(message, position{}, now)
 	}
 	d.wakeAll()
+}
+
+// matchSystem collects in d.hits this node's clients that subscribe to a $SYS topic, and reports whether there are any.
+func (d *dispatcher) matchSystem(m *replica.Machine, name string) bool {
+	d.matchLocal(name, "")
+	m.Matching(name, func(client string, id uint32, s replica.Subscription) {
+		if c := d.byID[client]; c != nil && c.persistent {
+			d.match(c, subscription{id: id, qos: s.QoS, retainAsPublished: s.RetainAsPublished})
+		}
+	})
+	return len(d.hits) > 0
 }
 
 // replaySystem sends the current $SYS values for a new subscription, as retained messages.

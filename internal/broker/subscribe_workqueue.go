@@ -42,6 +42,9 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 	if code, decided := q.checkNotice(s); decided {
 		return code, nil
 	}
+	if err := c.checkExclusive(s); err != nil {
+		return q.refusal(mqtt.ImplementationSpecificError, err), nil
+	}
 	if !q.joins(s.Filter) {
 		return c.checkSubscription(s)
 	}

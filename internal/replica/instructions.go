@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // The user properties of a PUBLISH or will that instruct the cluster. They are never forwarded.
@@ -46,6 +47,8 @@ type Instructions struct {
 	// QoS 2 the client then sends PUBREL, so the packet identifier is kept until that Release.
 	Quiet bool
 	Timer *Timer // if set, the message is not published now
+	// Certify says that a birth message of Sparkplug is published once more, retained, below topic.CertificatePrefix. A timer ignores it.
+	Certify bool
 }
 
 // Answer is the result of a Publish with Instructions.
@@ -75,7 +78,9 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	answer := Answer{Position: m.position(), Time: m.time}
 	var outcome Outcome
 	if in.Timer == nil {
-		outcome = m.publishMessage(s, &p.Message, res)
+		if outcome = m.publishMessage(s, &p.Message, res); outcome == Applied && in.Certify {
+			m.certify(s, &p.Message, res)
+		}
 	} else {
 		outcome, res.Timer = m.followTimer(s, in.Timer, &p.Message)
 	}
@@ -88,10 +93,21 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 	return Applied
 }
 
+// certify publishes the retained copy of a birth message.
+func (m *Machine) certify(s *session, birth *Message, res *Result) {
+	if birth.Direct || !topic.IsBirth(birth.Topic) {
+		return
+	}
+	certificate := *birth
+	certificate.Topic, certificate.Retain = topic.CertificatePrefix+birth.Topic, true
+	m.publishUnattended(s, certificate.Keep(), false, res)
+}
+
 // The flags of the encoding of Instructions.
 const (
 	instructionsQuiet = 1 << iota
 	instructionsTimer
+	instructionsCertify
 	instructionsEnd
 )
 
@@ -113,7 +129,8 @@ func (in *Instructions) appendPrefix(dst []byte) []byte {
 	if in == nil {
 		return dst
 	}
-	dst = append(dst, kindInstructions, bit(in.Quiet, instructionsQuiet)|bit(in.Timer != nil, instructionsTimer))
+	flags := bit(in.Quiet, instructionsQuiet) | bit(in.Timer != nil, instructionsTimer) | bit(in.Certify, instructionsCertify)
+	dst = append(dst, kindInstructions, flags)
 	dst = appendConditions(appendString(dst, in.Once), in.If)
 	if in.Timer != nil {
 		dst = in.Timer.append(dst)
@@ -126,6 +143,7 @@ func (d *decoder) instructions() *Instructions {
 	d.require(level.Shares)
 	flags := d.flags(instructionsEnd)
 	in := &Instructions{Quiet: flags&instructionsQuiet != 0, Once: string(d.Block(MaxOnce)), If: d.conditions()}
+	in.Certify = flags&instructionsCertify != 0
 	if flags&instructionsTimer != 0 {
 		in.Timer = d.timer()
 	}

@@ -83,7 +83,7 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 func (m *Machine) grant(s *session, want *Subscription, id uint32, mayReplay bool, left *batch, res *Result) mqtt.ReasonCode {
 	_, known := s.subscriptions[want.Filter]
 	replays := !shared(want.Filter) && (want.RetainHandling == 0 || want.RetainHandling == 1 && !known)
-	if !known && !m.maySubscribe(s, want.Filter) || replays && !mayReplay {
+	if !known && (m.taken(want.Filter) || !m.maySubscribe(s, want.Filter)) || replays && !mayReplay {
 		m.counts.SubscriptionsRefused++
 		return mqtt.QuotaExceeded
 	}

@@ -3,7 +3,9 @@ package replica
 import (
 	"cmp"
 	"slices"
+	"strings"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
@@ -26,6 +28,11 @@ type group struct {
 	members []*storedSubscription // in the order in which they joined
 	online  []*storedSubscription // the connected members, in the same order
 	next    int                   // index of the member that is tried first for the next message
+}
+
+// taken reports whether a filter is that of an exclusive subscription that has its one member.
+func (m *Machine) taken(filter string) bool {
+	return m.level >= level.Shares && strings.HasPrefix(filter, topic.ExclusivePrefix) && m.groups.byName[filter] != nil
 }
 
 // join adds a subscription to its group, and creates the group if necessary.

@@ -31,10 +31,9 @@ func IsNotice(s string) bool {
 		strings.HasPrefix(s, ClaimPrefix) || strings.HasPrefix(s, HolderPrefix) || strings.HasPrefix(s, PresencePrefix))
 }
 
-// Presence returns the topic that says whether a client is connected. The characters %, /, + and # in the client ID are percent-encoded.
-// The result is "" if the ID is too long for a topic.
+// Presence returns the topic that says whether a client is connected. The result is "" if the ID is too long for a topic.
 func Presence(client string) string {
-	if name := PresencePrefix + escaper.Replace(client); len(name) <= math.MaxUint16 {
+	if name := PresencePrefix + Escape(client); len(name) <= math.MaxUint16 {
 		return name
 	}
 	return ""

@@ -31,6 +31,9 @@ var (
 	unescaper = strings.NewReplacer("%25", "%", "%2F", "/", "%2B", "+", "%23", "#")
 )
 
+// Escape makes a client ID fit into one level of a topic, by percent-encoding %, /, + and #.
+func Escape(client string) string { return escaper.Replace(client) }
+
 // IsDirect reports whether a name or filter begins with DirectPrefix.
 func IsDirect(s string) bool { return strings.HasPrefix(s, DirectPrefix) }
 

@@ -49,13 +49,16 @@ func validText(s string) bool {
 	return s != "" && len(s) <= math.MaxUint16 && utf8.ValidString(s) && strings.IndexByte(s, 0) < 0
 }
 
-// sharePrefix begins the filter of a shared subscription.
-const sharePrefix = "$share/"
+// SharePrefix begins the filter of a shared subscription.
+const SharePrefix = "$share/"
+
+// ExclusivePrefix begins a shared subscription that admits only one member, from machine level 7 on.
+const ExclusivePrefix = SharePrefix + "$foxmq-exclusive/"
 
 // Parse parses the filter of a SUBSCRIBE or UNSUBSCRIBE: a topic filter, or a shared subscription $share/group/filter
 // [MQTT-4.8.2-1] [MQTT-4.8.2-2]. The group is empty for a topic filter.
 func Parse(s string) (group, filter string, ok bool) {
-	rest, shared := strings.CutPrefix(s, sharePrefix)
+	rest, shared := strings.CutPrefix(s, SharePrefix)
 	if !shared {
 		return "", s, ValidFilter(s)
 	}

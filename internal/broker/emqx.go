@@ -1,0 +1,113 @@
+package broker
+
+import (
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// With Config.EMQXTopics, the topics that have a special meaning in EMQX are translated into our own (docs/reference/topics.md).
+const (
+	emqxDelayed   = "$delayed/"
+	emqxExclusive = "$exclusive/"
+	emqxEvents    = "$SYS/brokers/"
+
+	// emqxMaxDelay is the lowest number after emqxDelayed that is a Unix time, and not a count of seconds.
+	emqxMaxDelay = 42_949_670
+)
+
+var errExclusiveNoLocal = errors.New("$exclusive/ does not support No Local")
+
+// speaksEMQX reports whether a topic or filter of EMQX's kind is translated. If not, the first use of the prefix is logged.
+func (c *client) speaksEMQX(prefix string) bool {
+	b := c.broker
+	if c.program != nil || b.config.EMQXTopics {
+		return c.program == nil
+	}
+	if _, logged := b.emqxLogged.LoadOrStore(prefix, true); !logged {
+		c.logTo(b.config.Log, zap.WarnLevel, "a client uses a topic that has another meaning in EMQX", zap.String("prefix", prefix),
+			zap.String("hint", "--emqx-topics gives it that meaning"))
+	}
+	return false
+}
+
+// fromEMQXTopic turns $delayed/NUMBER/TOPIC into $foxmq/delay/SECONDS/TOPIC. A bad number stays, and is refused there.
+func (c *client) fromEMQXTopic(name string) string {
+	rest, ok := strings.CutPrefix(name, emqxDelayed)
+	if !ok || !c.speaksEMQX(emqxDelayed) {
+		return name
+	}
+	number, _, _ := strings.Cut(rest, "/")
+	if at, err := strconv.ParseInt(number, 10, 64); err == nil && at >= emqxMaxDelay {
+		rest = decimal(max(0, at-time.Now().Unix())) + rest[len(number):]
+	}
+	return topic.DelayPrefix + rest
+}
+
+// fromEMQXFilter turns $queue/FILTER and $exclusive/FILTER into shared subscriptions.
+func (c *client) fromEMQXFilter(filter string) string {
+	_, queued, _ := topic.ParseQueue(filter)
+	switch {
+	case strings.HasPrefix(filter, emqxExclusive) && c.speaksEMQX(emqxExclusive):
+		return topic.ExclusivePrefix + filter[len(emqxExclusive):]
+	case topic.IsQueue(filter) && (c.broker.config.EMQXTopics || queued == "#") && c.speaksEMQX(topic.QueuePrefix):
+		return topic.SharePrefix + filter // without the flag only $queue/NAME/# is logged, which is rarely meant as a queue of all topics
+	case strings.HasPrefix(filter, emqxEvents):
+		c.speaksEMQX(emqxEvents)
+	}
+	return filter
+}
+
+// checkExclusive returns why a subscription cannot be exclusive, if it wants to be.
+func (c *client) checkExclusive(s *mqtt.Subscription) error {
+	switch {
+	case !c.broker.config.EMQXTopics || !strings.HasPrefix(s.Filter, topic.ExclusivePrefix):
+	case !c.broker.hasShares():
+		return needsLevel(emqxExclusive)
+	case s.NoLocal:
+		return errExclusiveNoLocal
+	}
+	return nil
+}
+
+// emqxEvent is the payload of an event. It has those of EMQX's fields that all nodes know; times are in milliseconds since 1970.
+type emqxEvent struct {
+	ClientID       string `json:"clientid"`
+	User           string `json:"username"`
+	Protocol       string `json:"protocol"`
+	Time           int64  `json:"ts"`
+	ConnectedAt    int64  `json:"connected_at,omitempty"`
+	DisconnectedAt int64  `json:"disconnected_at,omitempty"`
+	Reason         string `json:"reason,omitempty"`
+}
+
+var emqxReasons = map[replica.Kind]string{replica.Superseded: "takenover", replica.Dismissed: "kicked", replica.Ended: "closed"}
+
+// publishEvents tells this node's subscribers about the connections that a transaction has begun or ended, on any node.
+func (d *dispatcher) publishEvents(r *replica.Result) {
+	for i := range r.Effects {
+		e := &r.Effects[i]
+		reason, ended := emqxReasons[e.Kind]
+		if !ended && e.Kind != replica.Connected || strings.HasPrefix(e.ClientID, programIDs) {
+			continue
+		}
+		at := time.Duration(r.Time + r.Gaps).Milliseconds()
+		kind, event := "/connected", emqxEvent{ClientID: e.ClientID, User: e.User, Protocol: "mqtt", Time: at, ConnectedAt: at}
+		if ended {
+			kind, event.ConnectedAt, event.DisconnectedAt, event.Reason = "/disconnected", 0, at, reason
+		}
+		name := emqxEvents + "foxmq@" + decimal(e.Conn.Node) + "/clients/" + topic.Escape(e.ClientID) + kind
+		if topic.ValidName(name) && d.matchSystem(d.machine, name) {
+			payload, _ := json.Marshal(event) // cannot fail for this type
+			d.deliverToHits(&replica.Message{Topic: name, Payload: payload}, position{}, d.now)
+		}
+	}
+}
