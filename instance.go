@@ -153,6 +153,7 @@ func (i *instance) connectParts() error {
 func (i *instance) listen() error {
 	c := i.options.listenerConfig(i.log)
 	c.Key, c.KeyDir, c.Node, c.Guard, c.Silent, c.Network = i.id.Key, i.id.KeyDir, i.id.Self, i.guard, i.silent, i.machine.Network
+	c.Recheck = i.broker.UsersChanged
 	var err error
 	if i.listeners, err = listener.Open(c); err != nil {
 		return err

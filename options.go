@@ -112,6 +112,10 @@ type Options struct {
 	// WebSocket clients are never asked: browsers have no such certificate, and some would close the connection.
 	TLSClientCAFile string `flag:"tls-client-ca-file" is:"file" like:"clients.pem" help:"PEM file with the authorities whose client certificates are accepted; not used for WebSocket clients"`
 
+	// A file with revocation lists (CRL) of these authorities: any number in PEM form, or one in DER. It is read again when it changes, and
+	// connections whose certificate is revoked are then closed.
+	TLSClientCRLFile string `flag:"tls-client-crl-file" is:"file" like:"clients.crl" help:"file with revocation lists (CRL) for client certificates, in PEM or DER form"`
+
 	// Use the common name of a client's certificate as its user name. Such a client needs no password.
 	TLSUsernameFromCert bool `flag:"tls-username-from-cert" help:"use the common name of a client's certificate as its user name; such a client needs no password"`
 
@@ -277,6 +281,8 @@ func (o *Options) checkConsistency() error {
 		return errors.New("admin-tls-cert-file and admin-tls-key-file go together")
 	case o.TLSUsernameFromCert && o.TLSClientCAFile == "":
 		return errors.New("tls-username-from-cert needs tls-client-ca-file")
+	case o.TLSClientCRLFile != "" && o.TLSClientCAFile == "":
+		return errors.New("tls-client-crl-file needs tls-client-ca-file")
 	case o.MaxQueuedBytes < longest:
 		return errors.New("max-queued-bytes is less than max-packet-size plus 320 bytes")
 	case o.MaxQueuedBytesTotal < longest:

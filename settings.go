@@ -96,7 +96,7 @@ func (o *Options) listenerConfig(log *zap.Logger) listener.Config {
 		SecureWebSockets: o.SecureWebSockets, SecureWebSocketsAddr: o.SecureWebSocketsAddr,
 		ProxyProtocol: o.ProxyProtocol, TrustedProxies: o.TrustedProxies, ConnectTimeout: o.ConnectTimeout, MaxKeepAlive: o.MaxKeepAlive,
 		TLSCertFile: o.TLSCertFile, TLSKeyFile: o.TLSKeyFile, ServerName: o.ServerName, SecretKey: o.SecretKey,
-		TLSClientCAFile: o.TLSClientCAFile, TLSUsernameFromCert: o.TLSUsernameFromCert,
+		TLSClientCAFile: o.TLSClientCAFile, TLSClientCRLFile: o.TLSClientCRLFile, TLSUsernameFromCert: o.TLSUsernameFromCert,
 		AdminAddr: o.AdminAddr, AdminTLS: o.AdminTLS, AdminTLSCertFile: o.AdminTLSCertFile, AdminTLSKeyFile: o.AdminTLSKeyFile,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"net"
 	"net/netip"
 	"path/filepath"
 	"strconv"
@@ -33,6 +34,7 @@ func (i *instance) brokerConfig() broker.Config {
 
 		Level:          func() uint64 { return i.node.Node().Level() },
 		UserLimits:     i.userLimits,
+		Access:         i.access,
 		AllowAnonymous: i.allowAnonymous,
 		IgnoreNames:    i.ignoresNames,
 		Silent:         i.silent,
@@ -51,6 +53,12 @@ func (i *instance) brokerConfig() broker.Config {
 	}
 	o.configureBroker(&c)
 	return c
+}
+
+// access applies the access rules of users.toml, and the revocation lists.
+func (i *instance) access(conn net.Conn, user, clientID string, from netip.Addr) (denied, trusted bool) {
+	denied, trusted = i.users.Access(user, clientID, from)
+	return denied || i.listeners.Revoked(conn), trusted
 }
 
 func (i *instance) allowAnonymous() bool {

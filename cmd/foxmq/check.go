@@ -122,7 +122,7 @@ func checkAccess(o *foxmq.Options, log *zap.Logger) error {
 	}
 	path := filepath.Join(o.Dir, config.UsersFile)
 	store, err := users.Open(users.Config{UsersFile: path})
-	if err != nil || store.Users() > 0 || store.AllowAnonymous() {
+	if err != nil || store.Users() > 0 || store.AllowAnonymous() || store.Trusts() {
 		return err
 	}
 	others, err := sources.Load(o.SourcesFile, zap.NewNop())

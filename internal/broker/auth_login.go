@@ -50,6 +50,9 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 		return nil
 	}
 	proven, config := provenName(c.conn), &c.broker.config
+	if claimed := cmp.Or(proven, p.Username); claimed != "" && c.isBarred(claimed) {
+		return errBarred // before the password is checked, so that nobody can guess it from where the user is denied
+	}
 	if err := h.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
 		return err
 	}
@@ -63,11 +66,14 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 	c := h.client
 	config := &c.broker.config
+	if _, trusted := config.Access(c.conn, p.Username, c.id, c.address); trusted && proven == "" && len(p.Password) == 0 {
+		proven, h.trusted = p.Username, true // the network vouches for the name, as a certificate would
+	}
 	patience := loginTimeouts * config.ConnectTimeout
 	if err := h.callLoginHook(config.Accounts, patience, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
 		return err
 	}
-	if c.user = proven; c.user != "" {
+	if c.user = proven; c.user != "" || h.trusted {
 		return nil
 	}
 	allowed := c.broker.config.AllowAnonymous
@@ -98,6 +104,15 @@ func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 	}
 	c.user, c.login = p.Username, login
 	return nil
+}
+
+var errBarred = &mqtt.Error{Code: mqtt.NotAuthorized, Detail: "denied by an access rule in users.toml, or by a revocation list"}
+
+// isBarred reports whether Config.Access keeps the client out as this user.
+func (c *client) isBarred(user string) bool {
+	denied, trusted := c.broker.config.Access(c.conn, user, c.id, c.address)
+	needsTrust := c.handshake.trusted && (user != "" || !c.broker.config.AllowAnonymous())
+	return c.program == nil && (denied || needsTrust && !trusted)
 }
 
 // provenName returns the name in the client's certificate, "" if there is none.

@@ -61,7 +61,7 @@ func (c *client) mayGet(m *replica.Message, queue string) bool {
 }
 
 // UsersChanged applies the current users and permissions to connected clients. Call it after any change to them, or to the results of
-// Config.AllowAnonymous, IgnoreNames and UserLimits. Clients whose login is no longer valid are disconnected (0x87). Publishes and new
+// Config.Access, AllowAnonymous, IgnoreNames and UserLimits. Clients whose login has become invalid are disconnected (0x87). Publishes and new
 // subscriptions are always checked; from now on deliveries for older subscriptions are checked too. It does not block. If it is called on
 // the goroutine that applies ordered commands, it takes effect at the same stream position on all nodes.
 func (b *Broker) UsersChanged() {
@@ -91,10 +91,10 @@ func (b *Broker) followUsers(ctx context.Context) {
 	}
 }
 
-// recheckLogin disconnects a client that could no longer log in, because its user is gone or has a new password, or
-// anonymous clients are no longer allowed. Logins by certificate stay valid, and so do those by hook without an Account.
+// recheckLogin disconnects a client that could no longer log in, because its user is gone or has a new password, anonymous clients are no
+// longer allowed, or it is barred. Only the last applies to logins by certificate, and to those by hook without an Account.
 func (c *client) recheckLogin() {
-	if c.login != nil && !c.login.Stands() {
+	if c.login != nil && !c.login.Stands() || c.isBarred(c.user) {
 		c.expel(mqtt.NotAuthorized)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
+	"net/netip"
 	"runtime"
 	"time"
 
@@ -51,6 +53,8 @@ type Config struct {
 	// Accounts decides about a login if Hooks.Authenticate is nil or returns ErrPass. Its results mean the same as that hook's results. It
 	// has the same time limit as Users; see ConnectTimeout. If it is nil, Users checks those logins.
 	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
+	// Access reports whether a client is refused whatever its credentials, or needs no password; nil means neither. It must not block.
+	Access func(conn net.Conn, user, clientID string, from netip.Addr) (denied, trusted bool)
 	// Permissions decides what a user may do; nil allows everything.
 	Permissions Authorizer
 	// Watch blocks addresses after too many offences, such as invalid packets or wrong passwords; nil blocks none.
@@ -199,6 +203,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Silent == nil {
 		c.Silent = never
+	}
+	if c.Access == nil {
+		c.Access = func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, false }
 	}
 	if c.Entries == nil {
 		c.Entries = func(*replica.KeyValue) bool { return false }

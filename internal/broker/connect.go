@@ -30,6 +30,7 @@ type handshake struct {
 	connectKey  fair.Key      // the streamKey of the client's older connection, if any, to order CONNECT after its commands
 	clean       bool          // CONNECT has Clean Start
 	nameIsToken bool          // copied from Grant.NameIsToken
+	trusted     bool          // an access rule has let the client in without a password; constant after handshake.check
 	userSecrecy secrecy       // whether the user name must be hidden; constant after handshake.check
 	idSecrecy   secrecy       // whether the client id must be hidden; constant after handshake.check
 	granted     UserLimits    // the limits that a login hook has set
@@ -120,6 +121,9 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	h.noteSecrets(p, true)
+	if c.isBarred(c.user) { // a token or a hook may have named another user than CONNECT
+		return errBarred
+	}
 	if c.broker.isBanned(c) || c.broker.config.Watch.Banned(c.address) {
 		c.broker.counters.bannedConnects.Add(1)
 		return &mqtt.Error{Code: mqtt.Banned}

@@ -62,7 +62,7 @@ func parseReference(s string) (any, error) {
 func parseNetworks(s string) (any, error) {
 	var all []netip.Prefix
 	for _, part := range splitList(s) {
-		p, err := parseNetwork(part)
+		p, err := ParseNetwork(part)
 		if err != nil {
 			return nil, err
 		}
@@ -71,7 +71,8 @@ func parseNetworks(s string) (any, error) {
 	return all, nil
 }
 
-func parseNetwork(s string) (netip.Prefix, error) {
+// ParseNetwork reads one network in CIDR notation, or one address.
+func ParseNetwork(s string) (netip.Prefix, error) {
 	if ip, err := netip.ParseAddr(s); err == nil && ip.Zone() == "" {
 		return netip.PrefixFrom(ip.Unmap(), ip.Unmap().BitLen()), nil
 	}

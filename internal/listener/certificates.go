@@ -24,6 +24,8 @@ type CertificateConfig struct {
 	CertFile, KeyFile string      // PEM, both or neither
 	Generated         *Generated  // used if there are no files
 	AuthoritiesFile   string      // PEM with the authorities for clients' certificates; "": clients are not asked for one
+	RevocationsFile   string      // the revocation lists of these authorities; "": none
+	Recheck           func()      // called when RevocationsFile has been reloaded
 	Log               *zap.Logger // nil: silent
 }
 
@@ -39,7 +41,7 @@ type Certificates struct {
 func NewCertificates(config CertificateConfig) (*Certificates, error) {
 	c := &Certificates{config: config, watcher: files.NewWatcher()}
 	c.config.Log = cmp.Or(config.Log, zap.NewNop())
-	for _, file := range []string{config.CertFile, config.KeyFile, config.AuthoritiesFile} {
+	for _, file := range []string{config.CertFile, config.KeyFile, config.AuthoritiesFile, config.RevocationsFile} {
 		if file != "" {
 			watched := files.Watch(file)
 			watched.Log = c.config.Log
@@ -123,6 +125,9 @@ func (c *Certificates) refresh(force bool) {
 		return
 	}
 	c.current.Store(current)
+	if c.config.RevocationsFile != "" {
+		c.config.Recheck()
+	}
 	if !reload {
 		return
 	}
@@ -142,17 +147,25 @@ func (c *Certificates) read() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read authorities: %w", err)
 	}
+	revoked, err := tlsutil.ReadRevoked(c.config.RevocationsFile, c.config.AuthoritiesFile)
+	if err != nil {
+		return nil, err
+	}
 	if c.config.CertFile == "" {
 		if c.config.Generated == nil {
 			return nil, errNoCertificate
 		}
-		return c.config.Generated.tls(authorities), nil
+		config := c.config.Generated.tls(authorities)
+		config.VerifyConnection = revoked.Check
+		return config, nil
 	}
 	cert, err := loadPair(c.config.CertFile, c.config.KeyFile, c.config.Log)
 	if err != nil {
 		return nil, err
 	}
-	return tlsutil.Server(*cert, authorities), nil
+	config := tlsutil.Server(*cert, authorities)
+	config.VerifyConnection = revoked.Check
+	return config, nil
 }
 
 // loadPair loads a certificate with its intermediates, and its key.

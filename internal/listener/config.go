@@ -15,12 +15,13 @@ import (
 
 // Config says which listeners to open. Fields without a comment are settings, which foxmq.Options explains under the same names.
 type Config struct {
-	Key    *ecdsa.PrivateKey // the node's private key
-	KeyDir string            // directory for generated certificates
-	Node   int               // the node's member number
-	Guard  *iplimit.Guard    // shared by all listeners
-	Silent func() bool       // reports whether refused clients get no response
-	Log    *zap.Logger
+	Key     *ecdsa.PrivateKey // the node's private key
+	KeyDir  string            // directory for generated certificates
+	Node    int               // the node's member number
+	Guard   *iplimit.Guard    // shared by all listeners
+	Silent  func() bool       // reports whether refused clients get no response
+	Recheck func()            // called when the results of Set.Revoked may have changed
+	Log     *zap.Logger
 
 	Network platform.Network // opens the TCP listeners; nil: platform.System
 
@@ -43,6 +44,7 @@ type Config struct {
 	ServerName          string
 	SecretKey           string
 	TLSClientCAFile     string
+	TLSClientCRLFile    string
 	TLSUsernameFromCert bool
 	ConnectTimeout      time.Duration
 	MaxKeepAlive        time.Duration
@@ -58,6 +60,7 @@ type Config struct {
 func (c *Config) certificates() CertificateConfig {
 	return CertificateConfig{
 		CertFile: c.TLSCertFile, KeyFile: c.TLSKeyFile, AuthoritiesFile: c.TLSClientCAFile, Log: c.Log.Named("tls"),
+		RevocationsFile: c.TLSClientCRLFile, Recheck: c.Recheck,
 	}
 }
 

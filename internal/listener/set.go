@@ -3,6 +3,7 @@ package listener
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/listener/quic"
 	"github.com/foxmq/foxmq/internal/listener/websocket"
 	"github.com/foxmq/foxmq/internal/platform"
@@ -237,6 +239,13 @@ func (s *Set) Reload() {
 	for _, certificates := range s.allCertificates() {
 		certificates.Reload()
 	}
+}
+
+// Revoked reports whether the client certificate of a connection is revoked by now. Call it after the first Read.
+func (s *Set) Revoked(conn net.Conn) bool {
+	secure, ok := iplimit.Unwrap(conn).(interface{ ConnectionState() tls.ConnectionState })
+	return ok && s.cfg.TLSClientCRLFile != "" && s.certificates != nil &&
+		s.certificates.current.Load().VerifyConnection(secure.ConnectionState()) != nil
 }
 
 func (s *Set) allCertificates() []*Certificates {

@@ -26,6 +26,7 @@ type accountsFile struct {
 		PasswordHash string `toml:"password-hash"`
 		limitKeys
 	} `toml:"users"`
+	Access []tomlfile.Located[accessRule] `toml:"access"`
 }
 
 // accounts is the content of users.toml. It is immutable.
@@ -36,6 +37,7 @@ type accounts struct {
 	limits         map[string]Limits          // only for users that have limits
 	names          []string                   // keys of hashes, sorted
 	slow           []*passwords.Hash          // the hashes that are slow to check: all but those of random secrets from NewSecret
+	access         []accessRule               // in the file's order
 }
 
 func parseAccounts(path string, data []byte) (*accounts, error) {
@@ -57,6 +59,12 @@ func parseAccounts(path string, data []byte) (*accounts, error) {
 	}
 	if err := wrong.err(); err != nil {
 		return nil, err
+	}
+	for _, rule := range f.Access {
+		if err := rule.Value.parse(); err != nil {
+			return nil, &tomlfile.Error{File: path, Line: rule.Line, Err: err}
+		}
+		a.access = append(a.access, rule.Value)
 	}
 	slices.Sort(a.names)
 	return a, nil

@@ -18,7 +18,7 @@ const maxNamed = 10
 // warn logs permissions without effect, which are probably mistakes.
 func (s *Store) warn() {
 	p, a := s.permissions.Load(), s.accounts.Load()
-	if unknown := p.unknownUsers(a); len(unknown) > 0 && !s.certified {
+	if unknown := p.unknownUsers(a); len(unknown) > 0 && !s.certified && !s.Trusts() {
 		s.log.Warn("permissions of unknown users have no effect", zap.String("file", p.file), zap.Int("count", len(unknown)),
 			zap.Strings("users", unknown[:min(len(unknown), maxNamed)]))
 	}

@@ -91,6 +91,14 @@ func (c *conn) Close() error {
 // CloseWrite closes the sending side, if the connection supports that.
 func (c *conn) CloseWrite() error { return socket.CloseWrite(c.Conn) }
 
+// Unwrap returns the connection of the inner listener if c comes from Guard.Listen, and otherwise c.
+func Unwrap(c net.Conn) net.Conn {
+	if counted, ok := c.(*conn); ok {
+		return counted.Conn
+	}
+	return c
+}
+
 // ClientName returns the name in the client's verified certificate, or "".
 func (c *conn) ClientName() string {
 	if named, ok := c.Conn.(interface{ ClientName() string }); ok {

@@ -1,6 +1,7 @@
 package quic
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -69,6 +70,9 @@ func (c *Conn) hangUp() error { return c.conn.CloseWithError(codeNormal, "") }
 
 // ClientName returns the name in the client's verified certificate, or "".
 func (c *Conn) ClientName() string { return c.name }
+
+// ConnectionState returns the result of the TLS handshake.
+func (c *Conn) ConnectionState() tls.ConnectionState { return c.conn.ConnectionState().TLS }
 
 // LocalAddr implements net.Conn.
 func (c *Conn) LocalAddr() net.Addr { return c.conn.LocalAddr() }

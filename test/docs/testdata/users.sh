@@ -20,7 +20,9 @@ door_has_only_its_topics() {
   as_door devices/door-8/state | grep 'not authorized'
 }
 
-door_is_refused() { as_door devices/door-7/state | grep banned; }
+door_is_refused() { as_door devices/door-7/state | grep -E 'bad certificate|reset by peer|broken pipe'; }
+
+bob_is_refused() { (foxmq pub -u bob -P new-secret news/today hello -q 1 2>&1 || true) | grep 'not authorized'; }
 
 write_mosquitto_passwords() {
   mkdir -p /etc/mosquitto
