@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coder/websocket"
 	"github.com/golang-jwt/jwt/v5"
+	"github.com/gorilla/websocket"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -75,11 +75,10 @@ func (d *door) write(rules string) { put(d.t, d.dir, "users.toml", users.Record(
 // dial connects as a proxy does for a client with the given address.
 func (d *door) dial(listener, from string) net.Conn {
 	if listener == "ws" {
-		ws, _, err := websocket.Dial(d.t.Context(), "ws://"+d.Addr("ws").String(), &websocket.DialOptions{
-			Subprotocols: []string{"mqtt"}, HTTPHeader: http.Header{"X-Forwarded-For": {from}},
-		})
+		dialer := websocket.Dialer{Subprotocols: []string{"mqtt"}}
+		ws, _, err := dialer.Dial("ws://"+d.Addr("ws").String(), http.Header{"X-Forwarded-For": {from}})
 		kit.Must(d.t, err)
-		return websocket.NetConn(d.t.Context(), ws, websocket.MessageBinary)
+		return webConn{ws.NetConn(), ws}
 	}
 	conn, err := net.Dial("tcp", d.Addr(listener).String())
 	kit.Must(d.t, err)
@@ -88,6 +87,21 @@ func (d *door) dial(listener, from string) net.Conn {
 		return tls.Client(conn, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{d.certificate}})
 	}
 	return conn
+}
+
+// webConn carries short packets in WebSocket messages.
+type webConn struct {
+	net.Conn
+	ws *websocket.Conn
+}
+
+func (c webConn) Write(p []byte) (int, error) {
+	return len(p), c.ws.WriteMessage(websocket.BinaryMessage, p)
+}
+
+func (c webConn) Read(p []byte) (int, error) {
+	_, message, err := c.ws.ReadMessage()
+	return copy(p, message), err
 }
 
 // enter sends CONNECT, and checks the answer.
@@ -142,7 +156,7 @@ users = ["file", "cluster", "token", "certificate"]
 	d.write(fmt.Sprintf(rules, `"192.0.2.0/24"`))
 	d.Reload()
 	for _, c := range leave {
-		c.Expect("DISCONNECT 0x87")
+		c.Expect("DISCONNECT 87")
 	}
 	for _, c := range stay {
 		c.Expect("PINGRESP", &mqtt.Pingreq{})
@@ -150,7 +164,7 @@ users = ["file", "cluster", "token", "certificate"]
 
 	d.write("[[access]]\naction = 'deny'\n")
 	d.Reload()
-	stay[0].Expect("DISCONNECT 0x87")
+	stay[0].Expect("DISCONNECT 87")
 	own, err := d.Client("program")
 	kit.Must(t, err)
 	if _, err := own.Publish(kit.Context(t), foxmq.Message{Topic: "t", QoS: 1}); err != nil {
@@ -179,7 +193,7 @@ func TestATrustedNetworkNeedsNoPassword(t *testing.T) {
 
 	d.write("")
 	for _, c := range leave {
-		c.Expect("DISCONNECT 0x87")
+		c.Expect("DISCONNECT 87")
 	}
 	for _, c := range stay {
 		c.Expect("PINGRESP", &mqtt.Pingreq{})

@@ -107,15 +107,20 @@ func TestRevokedCertificatesAreKeptOut(t *testing.T) {
 			}
 			refused(device(root.issue("revoked", 2, false)))
 			stolen, below := device(root.issue("stolen", 3, false)), device(newAuthority(t, "below", root).issue("device", 4, false))
+			early := dial(stolen)
+			defer early.Close()
 			leave := []*kit.Raw{enter(t, dial(stolen), "a", "", "", 0), enter(t, dial(below), "b", "", "", 0)}
 			stay := []*kit.Raw{enter(t, dial(device(other.issue("same serial", 3, false))), "c", "", "", 0), enter(t, dial(device()), "d", "", "", 0)}
 
 			put(t, dir, "crl", asPEM("X509 CRL", root.list(3))+asPEM("X509 CRL", root.list(100))+asPEM("X509 CRL", other.list(9)))
 			for _, c := range leave {
-				c.Expect("DISCONNECT 0x87")
+				c.Expect("DISCONNECT 87")
 			}
 			for _, c := range stay {
 				c.Expect("PINGRESP", &mqtt.Pingreq{})
+			}
+			if _, ack, err := kit.EnterThrough(early, &mqtt.Connect{CleanStart: true}); err == nil && !ack.Code.Failed() {
+				t.Error("a client gets in by a handshake from before the revocation")
 			}
 			refused(stolen) // it would resume its session if it could
 			refused(below)
