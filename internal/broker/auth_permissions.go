@@ -61,9 +61,9 @@ func (c *client) mayGet(m *replica.Message, queue string) bool {
 }
 
 // UsersChanged applies the current users and permissions to connected clients. Call it after any change to them, or to the results of
-// Config.Access, AllowAnonymous, IgnoreNames and UserLimits. Clients whose login has become invalid are disconnected (0x87). Publishes and new
-// subscriptions are always checked; from now on deliveries for older subscriptions are checked too. It does not block. If it is called on
-// the goroutine that applies ordered commands, it takes effect at the same stream position on all nodes.
+// Config.Access, AllowAnonymous, IgnoreNames and UserLimits. Clients whose login has become invalid are disconnected (0x87). Publishes and
+// new subscriptions are always checked; from now on deliveries for older subscriptions are checked too. It does not block. If it is called
+// on the goroutine that applies ordered commands, it takes effect at the same stream position on all nodes.
 func (b *Broker) UsersChanged() {
 	b.userQuotas.Refresh()
 	for _, c := range b.conns.all() {

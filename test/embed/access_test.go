@@ -41,9 +41,10 @@ func newDoor(t *testing.T, rules string) *door {
 		passwords: map[string]string{"file": secret, "cluster": secret, "token": token},
 	}
 	d.write(rules)
+	source := fmt.Sprintf("[[source]]\ntype = 'jwt'\nsecret = { file = '%s' }\n", put(t, d.dir, "hmac", key))
 	d.Server, _ = run(t, foxmq.Options{
 		Dir: d.dir, AdminAddr: "127.0.0.1:0", AdminToken: adminToken,
-		SourcesFile:   put(t, d.dir, "foxmq.toml", fmt.Sprintf("[[source]]\ntype = 'jwt'\nsecret = { file = '%s' }\n", put(t, d.dir, "hmac", key))),
+		SourcesFile:   put(t, d.dir, "foxmq.toml", source),
 		ProxyProtocol: true, TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")},
 		WebSockets: true, WebSocketsAddr: "127.0.0.1:0", MQTTS: true, MQTTSAddr: "127.0.0.1:0",
 		TLSClientCAFile: put(t, d.dir, "ca.crt", ca.pem()), TLSUsernameFromCert: true,

@@ -63,9 +63,9 @@ func asPEM(kind, der string) string {
 // list returns a revocation list in DER. It is outdated, which must not matter.
 func (a *authority) list(serial int64, extensions ...pkix.Extension) string {
 	past := time.Now().Add(-time.Hour)
+	entry := x509.RevocationListEntry{SerialNumber: big.NewInt(serial), RevocationTime: past, ExtraExtensions: extensions}
 	der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
-		Number: big.NewInt(1), ThisUpdate: past, NextUpdate: past,
-		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: big.NewInt(serial), RevocationTime: past, ExtraExtensions: extensions}},
+		Number: big.NewInt(1), ThisUpdate: past, NextUpdate: past, RevokedCertificateEntries: []x509.RevocationListEntry{entry},
 	}, a.own.Leaf, a.own.PrivateKey.(crypto.Signer))
 	kit.Must(a.t, err)
 	return string(der)
@@ -110,7 +110,8 @@ func TestRevokedCertificatesAreKeptOut(t *testing.T) {
 			early := dial(stolen)
 			defer early.Close()
 			leave := []*kit.Raw{enter(t, dial(stolen), "a", "", "", 0), enter(t, dial(below), "b", "", "", 0)}
-			stay := []*kit.Raw{enter(t, dial(device(other.issue("same serial", 3, false))), "c", "", "", 0), enter(t, dial(device()), "d", "", "", 0)}
+			sameSerial := device(other.issue("other device", 3, false))
+			stay := []*kit.Raw{enter(t, dial(sameSerial), "c", "", "", 0), enter(t, dial(device()), "d", "", "", 0)}
 
 			put(t, dir, "crl", asPEM("X509 CRL", root.list(3))+asPEM("X509 CRL", root.list(100))+asPEM("X509 CRL", other.list(9)))
 			for _, c := range leave {
