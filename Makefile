@@ -8,12 +8,12 @@ SEED    ?= 1
 MINUTES ?= 60
 
 # With the settings of `build`, the daemon, the checks and the tests share what has been compiled.
-check test test-system test-docker: export CGO_ENABLED := 0
-check test test-system test-docker: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+check test test-system test-docker manifest: export CGO_ENABLED := 0
+check test test-system test-docker manifest: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
 .DEFAULT_GOAL := build
 .PHONY: build dev test test-system check fmt help bench abuse test-race test-long fuzz vuln chaos chaos-killall restores upgrade-soak \
-	lives lives-bugs sim sim-watch sim-latency soak image release test-docker test-install
+	lives lives-bugs sim sim-watch sim-latency soak image manifest release test-docker test-install
 
 ##@ Every day
 
@@ -130,13 +130,16 @@ image: ## the container image foxmq:latest
 	$(GO) run -C packaging ./roots >bin/linux/ca-certificates.crt
 	docker build -q -t foxmq:latest .
 
+manifest: ## packaging/kubernetes.yaml, from the Helm chart
+	cd packaging && $(GO) test -count=1 -timeout 30m -run '^TestTheManifestIsCurrent$$' . -update
+
 DIST ?= $(CURDIR)/dist
 release: ## archives, .deb and .rpm packages with their sums, into DIST; of TARGETS, such as linux/amd64, or all
 	@GO='$(GO)' VERSION='$(VERSION)' LDFLAGS='$(LDFLAGS)' DIST='$(DIST)' sh packaging/release.sh $(TARGETS)
 
-test-docker: image ## four containers, each stopped in turn while the others serve; then the pods of packaging/kubernetes.yaml
+test-docker: image ## four containers, each stopped in turn while the others serve; then the Helm chart, and its pods
 	sh test/docker/docker.sh
-	cd packaging && $(GO) test -count=1 ./...
+	cd packaging && $(GO) test -count=1 -timeout 30m ./...
 
 test-install: ## the .deb on four empty Debian machines: installed, upgraded, removed
 	sh test/install/debian.sh

@@ -1,4 +1,4 @@
-# A cluster on Kubernetes, in the current namespace. First make its address book, keys and a user, and a Secret of them:
+# A cluster on Kubernetes without Helm, in the current namespace. First make its address book, keys and a user, and a Secret of them:
 #
 #   foxmq address-book from-list foxmq-0.foxmq-nodes:19793 foxmq-1.foxmq-nodes:19793 foxmq-2.foxmq-nodes:19793 foxmq-3.foxmq-nodes:19793
 #   foxmq user add alice
@@ -9,15 +9,31 @@
 #   kubectl create secret generic foxmq-secrets --from-file=foxmq.d/secrets
 #   kubectl create secret generic foxmq-authorities --from-file=foxmq.d/authorities
 #
+# They are mounted at /etc/foxmq/secrets, which user sources must name in full, and /etc/foxmq/authorities, which is read once after a start.
+#
 # Clients connect to the service foxmq, port 1883. To start with another number of nodes, change the address book and `replicas`.
 # To scale a running cluster, see docs/reference/members.md.
+#
+# Generated from the chart in helm/ by `make manifest`. Edit the chart, or the text above.
+---
+# Less than a third of the nodes may be away: with 4 nodes one, with 7 two. The number is rounded up.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: "foxmq"
+  labels: {app.kubernetes.io/name: "foxmq"}
+spec:
+  minAvailable: 67%
+  selector:
+    matchLabels: {app.kubernetes.io/name: "foxmq"}
+---
 apiVersion: v1
 kind: Service
 metadata:
-  name: foxmq
-  labels: {app.kubernetes.io/name: foxmq}
+  name: "foxmq"
+  labels: {app.kubernetes.io/name: "foxmq"}
 spec:
-  selector: {app.kubernetes.io/name: foxmq}
+  selector: {app.kubernetes.io/name: "foxmq"}
   ports:
     - {name: mqtt, port: 1883}
 ---
@@ -26,39 +42,28 @@ apiVersion: v1
 kind: Service
 metadata:
   name: foxmq-nodes
-  labels: {app.kubernetes.io/name: foxmq}
+  labels: {app.kubernetes.io/name: "foxmq"}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: foxmq}
+  selector: {app.kubernetes.io/name: "foxmq"}
   ports:
     - {name: cluster, port: 19793, protocol: UDP}
----
-# Less than a third of the nodes may be away: with 4 nodes one, with 7 two. The number is rounded up.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: foxmq
-  labels: {app.kubernetes.io/name: foxmq}
-spec:
-  minAvailable: 67%
-  selector:
-    matchLabels: {app.kubernetes.io/name: foxmq}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: foxmq
-  labels: {app.kubernetes.io/name: foxmq}
+  name: "foxmq"
+  labels: {app.kubernetes.io/name: "foxmq"}
 spec:
   replicas: 4
   serviceName: foxmq-nodes
   podManagementPolicy: Parallel
   selector:
-    matchLabels: {app.kubernetes.io/name: foxmq}
+    matchLabels: {app.kubernetes.io/name: "foxmq"}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: foxmq}
+      labels: {app.kubernetes.io/name: "foxmq"}
     spec:
       automountServiceAccountToken: false
       securityContext:
@@ -72,10 +77,10 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {app.kubernetes.io/name: foxmq}
+            matchLabels: {app.kubernetes.io/name: "foxmq"}
       containers:
         - name: foxmq
-          image: foxmq:latest
+          image: "foxmq:latest"
           args: [run, /etc/foxmq, --data-dir, /data, --secret-key-file, /key.pem]
           env:
             - {name: FOXMQ_CLUSTER_ADDR, value: "0.0.0.0:19793"}
@@ -106,7 +111,7 @@ spec:
       volumes:
         - name: configuration # changed users and permissions take effect without a restart
           secret:
-            secretName: foxmq
+            secretName: "foxmq"
             optional: true # all files but the first; without an address book the node does not start
             items:
               - {key: address-book.toml, path: address-book.toml}
@@ -116,11 +121,11 @@ spec:
               - {key: tokens.toml, path: tokens.toml}
               - {key: bridges.toml, path: bridges.toml}
         - name: secrets # the node reads them as a member of fsGroup
-          secret: {secretName: foxmq-secrets, optional: true, defaultMode: 0440}
+          secret: {secretName: "foxmq-secrets", optional: true, defaultMode: 0440}
         - name: authorities
-          secret: {secretName: foxmq-authorities, optional: true}
+          secret: {secretName: "foxmq-authorities", optional: true}
         - name: keys
-          secret: {secretName: foxmq}
+          secret: {secretName: "foxmq"}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -27,7 +28,14 @@ type manifests struct {
 	set            appsv1.StatefulSet
 }
 
-// read decodes the file as the API server does with strict validation: unknown and repeated fields are errors.
+// objects says where each object of a release goes.
+func (m *manifests) objects(name string) map[string]any {
+	return map[string]any{
+		"v1 Service " + name: &m.clients, "v1 Service " + name + "-nodes": &m.nodes,
+		"policy/v1 PodDisruptionBudget " + name: &m.budget, "apps/v1 StatefulSet " + name: &m.set,
+	}
+}
+
 func read(t *testing.T) *manifests {
 	t.Helper()
 	text, err := os.ReadFile("kubernetes.yaml")
@@ -35,10 +43,13 @@ func read(t *testing.T) *manifests {
 		t.Fatal(err)
 	}
 	m := &manifests{}
-	objects := map[string]any{
-		"v1 Service foxmq": &m.clients, "v1 Service foxmq-nodes": &m.nodes,
-		"policy/v1 PodDisruptionBudget foxmq": &m.budget, "apps/v1 StatefulSet foxmq": &m.set,
-	}
+	decode(t, text, m.objects("foxmq"))
+	return m
+}
+
+// decode decodes objects as the API server does with strict validation: unknown and repeated fields are errors.
+func decode(t *testing.T, text []byte, objects map[string]any) {
+	t.Helper()
 	documents := yaml.NewYAMLReader(bufio.NewReader(bytes.NewReader(text)))
 	for {
 		document, err := documents.Read()
@@ -48,6 +59,9 @@ func read(t *testing.T) *manifests {
 		var head metav1.PartialObjectMetadata
 		if err = errors.Join(err, strict.Unmarshal(document, &head)); err != nil {
 			t.Fatal(err)
+		}
+		if head.Kind == "" { // only comments
+			continue
 		}
 		name := head.APIVersion + " " + head.Kind + " " + head.Name
 		if objects[name] == nil {
@@ -61,7 +75,21 @@ func read(t *testing.T) *manifests {
 	if len(objects) > 0 {
 		t.Fatalf("missing: %v", objects)
 	}
-	return m
+}
+
+// TestTheManifestAppliesOverEarlierOnes: the API server refuses a change of these fields in a StatefulSet that exists.
+func TestTheManifestAppliesOverEarlierOnes(t *testing.T) {
+	var released appsv1.StatefulSetSpec
+	must(t, strict.UnmarshalStrict([]byte(`
+serviceName: foxmq-nodes
+podManagementPolicy: Parallel
+selector: {matchLabels: {app.kubernetes.io/name: foxmq}}
+volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}}]`), &released))
+	now := read(t).set.Spec
+	released.Replicas, released.Template = now.Replicas, now.Template
+	if !reflect.DeepEqual(now, released) {
+		t.Errorf("got %v\nwant %v", &now, &released)
+	}
 }
 
 func TestThePartsBelongTogether(t *testing.T) {

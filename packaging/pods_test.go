@@ -17,18 +17,27 @@ import (
 // secrets has the files of each Secret, by their names.
 type secrets map[string]map[string][]byte
 
-// pods are the pods of the manifest as containers, with what the kubelet would give them.
+// pods are the pods of a StatefulSet as containers, with what the kubelet would give them.
 type pods struct {
 	set     appsv1.StatefulSet
 	name    string // of their network; each container has its number behind it
 	secrets secrets
 }
 
-// newPods makes a network, and the one Secret that the manifest needs.
-func newPods(t *testing.T) *pods {
+// podsOf makes a network for the pods.
+func podsOf(t *testing.T, set *appsv1.StatefulSet) *pods {
 	t.Helper()
 	needImage(t)
-	p := &pods{set: read(t).set, name: fmt.Sprintf("foxmqpods%d", os.Getpid()), secrets: secrets{"foxmq": {}}}
+	p := &pods{set: *set, name: fmt.Sprintf("foxmqpods%d", os.Getpid()), secrets: secrets{}}
+	docker(t, "network", "create", p.name)
+	t.Cleanup(func() { docker(t, "network", "rm", p.name) })
+	return p
+}
+
+// newPods returns the pods of the plain manifest, with the one Secret that it needs.
+func newPods(t *testing.T) *pods {
+	t.Helper()
+	p := podsOf(t, &read(t).set)
 	dir := t.TempDir()
 	prepare := []string{"run", "--rm", "--user", fmt.Sprint(os.Getuid()), "-v", dir + ":/foxmq.d", image}
 	book := append(prepare, "address-book", "from-list")
@@ -37,15 +46,20 @@ func newPods(t *testing.T) *pods {
 	}
 	docker(t, book...)
 	docker(t, append(prepare, "user", "add", "alice", "secret")...)
+	p.secrets["foxmq"] = filesIn(t, dir)
+	return p
+}
+
+func filesIn(t *testing.T, dir string) map[string][]byte {
+	t.Helper()
+	found := map[string][]byte{}
 	files, _ := filepath.Glob(filepath.Join(dir, "*"))
 	for _, file := range files {
 		data, err := os.ReadFile(file)
 		must(t, err)
-		p.secrets["foxmq"][filepath.Base(file)] = data
+		found[filepath.Base(file)] = data
 	}
-	docker(t, "network", "create", p.name)
-	t.Cleanup(func() { docker(t, "network", "rm", p.name) })
-	return p
+	return found
 }
 
 func (p *pods) count() int             { return int(*p.set.Spec.Replicas) }
@@ -68,6 +82,9 @@ func (p *pods) start(t *testing.T) {
 			"--group-add", fmt.Sprint(os.Getgid()), // the group of the files, instead of fsGroup
 		}
 		for _, e := range node.Env {
+			if from := e.ValueFrom; from != nil && from.SecretKeyRef != nil {
+				e.Value = string(p.secrets[from.SecretKeyRef.Name][from.SecretKeyRef.Key])
+			}
 			args = append(args, "-e", e.Name+"="+e.Value)
 		}
 		mounted := map[string]string{}
@@ -106,32 +123,45 @@ func (p *pods) volume(t *testing.T, spec *corev1.PodSpec, name string) string {
 		if v.Name != name {
 			continue
 		}
-		secret, items := p.secrets[v.Secret.SecretName], v.Secret.Items
-		optional := v.Secret.Optional != nil && *v.Secret.Optional
-		if secret == nil && !optional {
-			t.Fatalf("the pod waits for the Secret %s", v.Secret.SecretName)
-		}
-		if len(items) == 0 {
-			for key := range secret {
-				items = append(items, corev1.KeyToPath{Key: key, Path: key})
-			}
-		}
-		mode := fs.FileMode(corev1.SecretVolumeSourceDefaultMode)
-		if v.Secret.DefaultMode != nil {
-			mode = fs.FileMode(*v.Secret.DefaultMode)
-		}
 		must(t, os.Mkdir(filepath.Join(dir, "..version"), 0o755))
 		must(t, os.Symlink("..version", filepath.Join(dir, "..data")))
-		for _, item := range items {
-			if data, ok := secret[item.Key]; ok {
-				must(t, os.WriteFile(filepath.Join(dir, "..version", item.Path), data, mode))
-				must(t, os.Symlink(filepath.Join("..data", item.Path), filepath.Join(dir, item.Path)))
-			} else if !optional {
-				t.Fatalf("the Secret %s has no %s", v.Secret.SecretName, item.Key)
-			}
+		if v.Secret != nil {
+			p.project(t, dir, v.Secret)
+			continue
+		}
+		for _, source := range v.Projected.Sources {
+			s := source.Secret
+			p.project(t, dir, &corev1.SecretVolumeSource{SecretName: s.Name, Items: s.Items, Optional: s.Optional})
 		}
 	}
 	return dir
+}
+
+// project puts the files of a Secret into a volume.
+func (p *pods) project(t *testing.T, dir string, from *corev1.SecretVolumeSource) {
+	t.Helper()
+	secret, items := p.secrets[from.SecretName], from.Items
+	optional := from.Optional != nil && *from.Optional
+	if secret == nil && !optional {
+		t.Fatalf("the pod waits for the Secret %s", from.SecretName)
+	}
+	if len(items) == 0 {
+		for key := range secret {
+			items = append(items, corev1.KeyToPath{Key: key, Path: key})
+		}
+	}
+	mode := fs.FileMode(corev1.SecretVolumeSourceDefaultMode)
+	if from.DefaultMode != nil {
+		mode = fs.FileMode(*from.DefaultMode)
+	}
+	for _, item := range items {
+		if data, ok := secret[item.Key]; ok {
+			must(t, os.WriteFile(filepath.Join(dir, "..version", item.Path), data, mode))
+			must(t, os.Symlink(filepath.Join("..data", item.Path), filepath.Join(dir, item.Path)))
+		} else if !optional {
+			t.Fatalf("the Secret %s has no %s", from.SecretName, item.Key)
+		}
+	}
 }
 
 func TestPodsMakeACluster(t *testing.T) { newPods(t).start(t) }

@@ -20,25 +20,32 @@ type webhook struct {
 	logins    chan string // the Authorization header of the first request
 }
 
+// newCertificate returns a certificate that signs itself, and its key, in PEM form.
+func newCertificate(t *testing.T, template *x509.Certificate) (certificate, key []byte) {
+	t.Helper()
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	must(t, err)
+	template.NotAfter = time.Now().Add(time.Hour)
+	certificate, err = x509.CreateCertificate(rand.Reader, template, template, public, private)
+	must(t, err)
+	key, err = x509.MarshalPKCS8PrivateKey(private)
+	must(t, err)
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+}
+
 func startWebhook(t *testing.T, ip string) *webhook {
 	t.Helper()
-	public, key, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(ip)}, NotAfter: time.Now().Add(time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	certificate, key := newCertificate(t, &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(ip)}})
+	pair, err := tls.X509KeyPair(certificate, key)
+	must(t, err)
 	listener, err := net.Listen("tcp", net.JoinHostPort(ip, "0"))
 	if err != nil {
 		t.Skipf("the containers' network is not on this machine, as with Docker Desktop: %v", err)
 	}
-	w := &webhook{authority: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), logins: make(chan string, 1)}
+	w := &webhook{authority: certificate, logins: make(chan string, 1)}
 	server := &httptest.Server{
 		Listener: listener,
-		TLS:      &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}},
+		TLS:      &tls.Config{Certificates: []tls.Certificate{pair}},
 		Config: &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			select {
 			case w.logins <- r.Header.Get("Authorization"):

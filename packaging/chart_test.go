@@ -1,0 +1,144 @@
+package packaging
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"sigs.k8s.io/yaml"
+)
+
+var update = flag.Bool("update", false, "write kubernetes.yaml from the chart")
+
+const chart = "./helm"
+
+// helmProgram builds Helm, which takes minutes, unless Go's cache has it.
+var helmProgram = sync.OnceValues(func() ([]byte, error) {
+	build := exec.Command("go", "tool", "-C", "../tools/helm", "-n", "helm")
+	build.Env, build.Stderr = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath"), os.Stderr
+	return build.Output()
+})
+
+// helmCommand gives Helm none of the user's environment, so that it knows no real cluster.
+func helmCommand(t *testing.T, args ...string) *exec.Cmd {
+	t.Helper()
+	program, err := helmProgram()
+	must(t, err)
+	cmd := exec.CommandContext(t.Context(), strings.TrimSpace(string(program)), args...)
+	cmd.Env, cmd.Stderr = []string{"HOME=" + t.TempDir()}, &strings.Builder{}
+	return cmd
+}
+
+func helm(t *testing.T, args ...string) []byte {
+	t.Helper()
+	cmd := helmCommand(t, args...)
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("helm %v: %v\n%s%s", args, err, out, cmd.Stderr)
+	}
+	return out
+}
+
+// everything has a value for each setting of the chart.
+const everything = "testdata/everything.yaml"
+
+func TestHelmFindsNoFault(t *testing.T) {
+	helm(t, "lint", "--strict", chart)
+	helm(t, "lint", "--strict", chart, "-f", everything)
+}
+
+func TestTheManifestIsCurrent(t *testing.T) {
+	const mark = "# Generated from the chart in helm/ by `make manifest`. Edit the chart, or the text above.\n"
+	old, err := os.ReadFile("kubernetes.yaml")
+	must(t, err)
+	head, _, _ := strings.Cut(string(old), mark)
+	rendered := helm(t, "template", "foxmq", chart, "--set", "keys.job=false")
+	text := head + mark + regexp.MustCompile(`(?m)^(# Source: .*)?\n`).ReplaceAllString(string(rendered), "")
+	if *update {
+		must(t, os.WriteFile("kubernetes.yaml", []byte(text), 0o644))
+	} else if text != string(old) {
+		t.Error("kubernetes.yaml is not what the chart gives: make manifest")
+	}
+}
+
+func TestValuesReachTheObjects(t *testing.T) {
+	var (
+		m       manifests
+		job     batchv1.Job
+		role    rbacv1.Role
+		binding rbacv1.RoleBinding
+		monitor map[string]any
+		rules   map[string]any
+	)
+	objects := m.objects("no") // which YAML takes for false, unless it is quoted
+	objects["batch/v1 Job no-keys"], objects["v1 ServiceAccount no-keys"] = &job, new(any)
+	objects["rbac.authorization.k8s.io/v1 Role no-keys"], objects["rbac.authorization.k8s.io/v1 RoleBinding no-keys"] = &role, &binding
+	objects["monitoring.coreos.com/v1 PodMonitor no"], objects["monitoring.coreos.com/v1 PrometheusRule no"] = &monitor, &rules
+	objects["v1 Secret no-files"] = new(any)
+	decode(t, helm(t, "template", "no", chart, "-n", "brokers", "-f", everything), objects)
+
+	var alerts map[string]any
+	text, err := os.ReadFile("monitoring/alerts.yml")
+	must(t, err)
+	must(t, yaml.Unmarshal(text, &alerts))
+	if !reflect.DeepEqual(rules["spec"], alerts) {
+		t.Error("the PrometheusRule differs from alerts.yml")
+	}
+	pod, jobPod := m.set.Spec.Template.Spec, job.Spec.Template.Spec
+	for _, c := range []struct {
+		got  any
+		want string
+	}{
+		{m.set.Spec.Replicas, "7"},
+		{jobPod.InitContainers[0].Args[9:], "[no-6.no-nodes:19793]"},
+		{m.set.Spec.VolumeClaimTemplates[0].Spec, "{accessModes: [ReadWriteOnce], storageClassName: fast, resources: {requests: {storage: 1Ti}}}"},
+		{[]string{pod.Containers[0].Image, jobPod.InitContainers[0].Image, jobPod.Containers[0].Image}, "[our/foxmq:1, our/foxmq:1, our/kubectl:1]"},
+		{[]any{pod.ImagePullSecrets, jobPod.ImagePullSecrets}, "[[{name: registry}], [{name: registry}]]"},
+		{[]any{pod.NodeSelector, pod.Tolerations, pod.Containers[0].Resources}, "[{disk: ssd}, [{operator: Exists}], {limits: {memory: 1Gi}}]"},
+		{[]any{m.clients.Spec.Type, m.clients.Annotations}, "[LoadBalancer, {pool: public}]"},
+		{m.clients.Spec.Ports, "[{name: mqtts, port: 8883, targetPort: 0}]"},
+		{pod.Volumes[1].Secret, "{secretName: logins, optional: false, defaultMode: 0440}"},
+		{pod.Volumes[2].Secret, "{secretName: roots, optional: false}"},
+		{job.Spec.Template.Labels, "null"}, // or the services would select the job's pod
+		{role.Rules, `[{apiGroups: [""], resources: [secrets], verbs: [create]}]`},
+		{[]any{binding.RoleRef.Name, jobPod.ServiceAccountName}, "[no-keys, no-keys]"},
+		{binding.Subjects, "[{kind: ServiceAccount, name: no-keys, namespace: brokers}]"},
+		{monitor["metadata"], `{name: "no", labels: {app.kubernetes.io/name: "no", release: monitoring}}`},
+	} {
+		var got, want any
+		text, err := yaml.Marshal(c.got)
+		must(t, err)
+		must(t, yaml.Unmarshal(text, &got))
+		must(t, yaml.Unmarshal([]byte(c.want), &want))
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("got %v, want %s", got, c.want)
+		}
+	}
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	for args, want := range map[string]string{
+		"foxmq --set members=0":                                               "/members",
+		"foxmq --set members=257":                                             "/members",
+		"foxmq --set replicas=7":                                              "replicas",
+		"foxmq --set storage.size=10GB":                                       "/storage/size",
+		"foxmq --set files.user=alice":                                        "user",
+		"foxmq --set tls.only=true":                                           "set tls.secretName",
+		"foxmq --set prometheus.tlsConfig.serverName=a":                       "set tls.secretName",
+		"foxmq --set prometheus.enabled=true --set files.tokens=[prometheus]": "rename or remove",
+		"fox.mq": "host name",
+	} {
+		cmd := helmCommand(t, slices.Insert(strings.Fields("template "+args), 2, chart)...)
+		if err := cmd.Run(); err == nil || !strings.Contains(cmd.Stderr.(*strings.Builder).String(), want) {
+			t.Errorf("%s: %v: %s\nwant %q", args, err, cmd.Stderr, want)
+		}
+	}
+}

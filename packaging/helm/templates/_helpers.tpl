@@ -1,0 +1,40 @@
+{{/* The only label, and so the selector. It cannot change: Kubernetes refuses another selector for a StatefulSet that exists. */}}
+{{- define "foxmq.labels" -}}
+{app.kubernetes.io/name: {{ quote .Release.Name }}}
+{{- end }}
+
+{{/* The configuration files that values provide, as JSON: their names and texts. */}}
+{{- define "foxmq.files" -}}
+{{- $files := dict }}
+{{- range $name, $text := .Values.files }}
+{{- if $text }}{{ $_ := set $files (print $name ".toml") $text }}{{ end }}
+{{- end }}
+{{- if .Values.prometheus.enabled }}{{ $_ := set $files "tokens.toml" (default "" .Values.files.tokens) }}{{ end }}
+{{- toJson $files }}
+{{- end }}
+
+{{/* What the pods of the nodes and of the job have in common. */}}
+{{- define "foxmq.pod" -}}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  seccompProfile: {type: RuntimeDefault}
+{{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+{{- with get $.Values $field }}
+{{ $field }}: {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* What all containers have in common. The job has the nodes' resources, since a namespace with a quota refuses pods without any. */}}
+{{- define "foxmq.container" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- with .Values.resources }}
+resources: {{ toJson . }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,33 @@
+{{- /* Refuses values that contradict each other or the cluster, before anything changes. Without a cluster, lookup finds nothing. */}}
+{{- $name := .Release.Name }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,51}$" $name) }}
+{{- fail "the release's name becomes a host name: use at most 52 letters, digits and hyphens, and begin with a letter" }}
+{{- end }}
+{{- if and (or .Values.tls.only .Values.prometheus.tlsConfig) (not .Values.tls.secretName) }}
+{{- fail "tls.only and prometheus.tlsConfig need a certificate: set tls.secretName" }}
+{{- end }}
+
+{{- $secret := lookup "v1" "Secret" .Release.Namespace $name }}
+{{- if $secret }}
+{{- $data := default dict $secret.data }}
+{{- if not (hasKey $data "address-book.toml") }}
+{{- fail (printf "the Secret %s exists and has no address-book.toml: add the book and the keys, or name the release otherwise" $name) }}
+{{- end }}
+{{- $keys := 0 }}
+{{- range until (len $data) }}
+{{- if and (eq . $keys) (hasKey $data (printf "key_%d.pem" .)) }}{{ $keys = add1 . | int }}{{ end }}
+{{- end }}
+{{- if ne $keys (int .Values.members) }}
+{{- $remedy := printf "set members=%d, or first change the members as docs/reference/members.md says" $keys }}
+{{- fail (printf "members is %v, but the Secret %s has keys for %d pods: %s" .Values.members $name $keys $remedy) }}
+{{- end }}
+{{- range $file, $_ := include "foxmq.files" . | fromJson }}
+{{- if hasKey $data $file }}
+{{- $remedy := printf "put its text into files.%s, and remove it from the Secret" (trimSuffix ".toml" $file) }}
+{{- fail (printf "with these values the chart writes %s, which the Secret %s has too: %s" $file $name $remedy) }}
+{{- end }}
+{{- end }}
+{{- else if lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) }}
+{{- $remedy := printf "restore the Secret, or delete the claims data-%s-N to begin without data" $name }}
+{{- fail (printf "the nodes have data, but the Secret %s with their keys is missing: %s" $name $remedy) }}
+{{- end }}

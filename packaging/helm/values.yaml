@@ -1,0 +1,57 @@
+# The objects are named after the release, written NAME below.
+
+# The number of nodes. Four tolerate one failure, and seven two. To change it later, see docs/reference/members.md.
+# With fewer than four, none may be away, so the disruption budget holds up every drain of their machines.
+members: 4
+
+image: foxmq:latest
+imagePullSecrets: [] # such as [{name: registry}]
+
+# Each node's volume. Kubernetes refuses a later change of these values; enlarge the claims data-NAME-N themselves.
+storage:
+  size: 10Gi
+  className: "" # default: the cluster's default class
+
+# A job writes the address book and the nodes' keys into the Secret NAME, unless it exists. Helm never changes or deletes that Secret.
+keys:
+  # Tools that only render the chart, such as Argo CD, cannot see the Secret. With them, set this to false once the Secret exists.
+  job: true
+  image: rancher/kubectl:v1.36.2 # any image whose entry point is kubectl
+
+tls:
+  secretName: "" # a Secret with tls.crt and tls.key turns on MQTT over TLS, at port 8883; renewals need no restart
+  only: false # close port 1883 to everything outside the pod
+
+# The text of configuration files, as from --set-file files.users=foxmq.d/users.toml. Adding or removing a file, or changing
+# foxmq, restarts the pods one by one. Other changes arrive within about a minute. The Secret NAME may hold the files instead.
+files:
+  foxmq: ""
+  users: ""
+  permissions: ""
+  tokens: ""
+  bridges: "" # foxmq bridge apply /etc/foxmq/bridges.toml, in a pod, gives them to the cluster
+
+# The names of Secrets of your own. A Secret that is named here must exist. The defaults are mounted if they exist.
+secrets:
+  # Files for bridges and user sources, at /etc/foxmq/secrets. User sources must name them by their full path. Default: NAME-secrets.
+  files: ""
+  # Further certificate authorities, at /etc/foxmq/authorities. Restart the pods after a change. Default: NAME-authorities.
+  authorities: ""
+
+prometheus:
+  # Opens the admin listener, port 9883, to other pods. The Secret NAME-files gets an admin-token, and a viewer's prometheus-token.
+  enabled: false
+  operator: true # add a PodMonitor and the alert rules, which need the Prometheus Operator
+  labels: {} # by which your Prometheus selects these two, such as {release: monitoring}
+  # The PodMonitor's tlsConfig, such as {serverName: mqtt.example.org}. It turns on TLS for the admin listener, with the certificate
+  # of tls.secretName. Without it, the token crosses the pods' network in clear text.
+  tlsConfig: {}
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# As in a pod's spec.
+resources: {}
+nodeSelector: {}
+tolerations: []
