@@ -151,7 +151,8 @@ func (s *apiServer) serveObject(r *http.Request, version, resource, name string)
 		selector, _ := labels.Parse(r.FormValue("labelSelector"))
 		items := []any{}
 		for key, object := range s.objects {
-			if strings.HasPrefix(key, resource+"/") && selector.Matches(labels.Set((&unstructured.Unstructured{Object: object}).GetLabels())) {
+			has := labels.Set((&unstructured.Unstructured{Object: object}).GetLabels())
+			if strings.HasPrefix(key, resource+"/") && selector.Matches(has) {
 				items = append(items, object)
 			}
 		}

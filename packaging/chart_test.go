@@ -92,17 +92,18 @@ func TestValuesReachTheObjects(t *testing.T) {
 	if !reflect.DeepEqual(rules["spec"], alerts) {
 		t.Error("the PrometheusRule differs from alerts.yml")
 	}
-	pod, jobPod := m.set.Spec.Template.Spec, job.Spec.Template.Spec
+	pod, jobPod, claim := m.set.Spec.Template.Spec, job.Spec.Template.Spec, m.set.Spec.VolumeClaimTemplates[0].Spec
+	node := pod.Containers[0]
 	for _, c := range []struct {
 		got  any
 		want string
 	}{
 		{m.set.Spec.Replicas, "7"},
 		{jobPod.InitContainers[0].Args[9:], "[no-6.no-nodes:19793]"},
-		{m.set.Spec.VolumeClaimTemplates[0].Spec, "{accessModes: [ReadWriteOnce], storageClassName: fast, resources: {requests: {storage: 1Ti}}}"},
-		{[]string{pod.Containers[0].Image, jobPod.InitContainers[0].Image, jobPod.Containers[0].Image}, "[our/foxmq:1, our/foxmq:1, our/kubectl:1]"},
+		{claim, "{accessModes: [ReadWriteOnce], storageClassName: fast, resources: {requests: {storage: 1Ti}}}"},
+		{[]string{node.Image, jobPod.InitContainers[0].Image, jobPod.Containers[0].Image}, "[our/foxmq:1, our/foxmq:1, our/kubectl:1]"},
 		{[]any{pod.ImagePullSecrets, jobPod.ImagePullSecrets}, "[[{name: registry}], [{name: registry}]]"},
-		{[]any{pod.NodeSelector, pod.Tolerations, pod.Containers[0].Resources}, "[{disk: ssd}, [{operator: Exists}], {limits: {memory: 1Gi}}]"},
+		{[]any{pod.NodeSelector, pod.Tolerations, node.Resources}, "[{disk: ssd}, [{operator: Exists}], {limits: {memory: 1Gi}}]"},
 		{[]any{m.clients.Spec.Type, m.clients.Annotations}, "[LoadBalancer, {pool: public}]"},
 		{m.clients.Spec.Ports, "[{name: mqtts, port: 8883, targetPort: 0}]"},
 		{pod.Volumes[1].Secret, "{secretName: logins, optional: false, defaultMode: 0440}"},

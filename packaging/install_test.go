@@ -85,8 +85,9 @@ func TestInstallIsTheOnlyCommand(t *testing.T) {
 	must(t, s.helm(t, "install", "mq", chart, "--set", "members=5"))
 	p := s.pods(t, "mq")
 	p.start(t)
-	docker(t, "exec", p.container(0), "/foxmq", "status") // these two are in the chart's notes
+	docker(t, "exec", p.container(0), "/foxmq", "status") // these three are in the chart's notes
 	docker(t, "exec", p.container(0), "/foxmq", "user", "add", "--cluster", "alice", "secret")
+	docker(t, "exec", p.container(0), "/foxmq", "user", "permit", "--cluster", "alice", "all #")
 	docker(t, "exec", p.container(0), "/foxmq", "pub", "-u", "alice", "-P", "secret", "-q", "1", "-r", "greeting", "hello")
 	if got := docker(t, "exec", p.container(4), "/foxmq", "sub", "-u", "alice", "-P", "secret", "-C", "1", "greeting"); got != "hello\n" {
 		t.Errorf("the last pod has %q", got)
@@ -129,7 +130,7 @@ func TestTheChartMustFitTheCluster(t *testing.T) {
 	s.putSecret("foxmq", nil)
 	refused("has no address-book.toml")
 
-	files := map[string][]byte{"address-book.toml": {1}, "users.toml": {1}}
+	files := map[string][]byte{"address-book.toml": {1}, "tokens.toml": {1}}
 	grow := func(members int) {
 		for i := range members {
 			files[fmt.Sprintf("key_%d.pem", i)] = []byte{1}
@@ -140,9 +141,20 @@ func TestTheChartMustFitTheCluster(t *testing.T) {
 	must(t, s.helm(t, "install", "foxmq", chart))
 	refused("set members=4", "--set", "members=3")
 	refused("set members=4", "--set", "members=11")
-	refused("files.users", "--set", "files.users=#")
+	refused("files.tokens", "--set", "prometheus.enabled=true")
 	grow(11)
 	must(t, s.helm(t, "upgrade", "foxmq", chart, "--set", "members=11"))
+}
+
+func TestFilesArriveAsSaved(t *testing.T) {
+	const utf16 = "\xff\xfe#\x00\r\x00\n\x00"
+	file := t.TempDir() + "/users.toml"
+	must(t, os.WriteFile(file, []byte(utf16), 0o600))
+	s := startAPIServer(t)
+	must(t, s.helm(t, "install", "foxmq", chart, "--set", "keys.job=false", "--set-file", "files.users="+file))
+	if got := s.secret(t, "foxmq-files")["users.toml"]; string(got) != utf16 {
+		t.Errorf("got %q", got)
+	}
 }
 
 // TestPodsHaveTLSFilesAndMetrics connects from outside the pods, as a client and as the PodMonitor tells Prometheus to.
@@ -162,7 +174,8 @@ func TestPodsHaveTLSFilesAndMetrics(t *testing.T) {
 	docker(t, "exec", p.container(0), "/foxmq", "status")
 	pub := append(foxmq, "--network", p.name, image, "pub", "-u", "alice", "-P", "secret", "-q", "1", "greeting", "hello")
 	docker(t, append(pub, "--server", "mqtts://"+host+":8883", "--cafile", "/foxmq.d/ca.pem")...)
-	if out, err := exec.Command("docker", append(pub, "--server", "mqtt://"+host+":1883")...).CombinedOutput(); !strings.Contains(string(out), "refused") {
+	out, err := exec.Command("docker", append(pub, "--server", "mqtt://"+host+":1883")...).CombinedOutput()
+	if !strings.Contains(string(out), "connection refused") {
 		t.Errorf("without TLS: %v: %s", err, out)
 	}
 
@@ -181,7 +194,8 @@ func TestPodsHaveTLSFilesAndMetrics(t *testing.T) {
 	ip := strings.TrimSpace(docker(t, "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", p.container(0)))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(certificate)
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: endpoint.TLSConfig.ServerName}}}
+	trust := &tls.Config{RootCAs: roots, ServerName: endpoint.TLSConfig.ServerName}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: trust}}
 	token := endpoint.Authorization.Credentials
 	for path, want := range map[string]string{"/metrics": "foxmq_ready 1", "/v1/backup": "403 Forbidden"} {
 		request, err := http.NewRequest(http.MethodGet, fmt.Sprintf("%s://%s:%d%s", endpoint.Scheme, ip, port, path), nil)

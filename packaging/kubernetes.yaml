@@ -9,7 +9,7 @@
 #   kubectl create secret generic foxmq-secrets --from-file=foxmq.d/secrets
 #   kubectl create secret generic foxmq-authorities --from-file=foxmq.d/authorities
 #
-# They are mounted at /etc/foxmq/secrets, which user sources must name in full, and /etc/foxmq/authorities, which is read once after a start.
+# The first is at /etc/foxmq/secrets; user sources must name its files by their full path. Restart the pods after a change of the second.
 #
 # Clients connect to the service foxmq, port 1883. To start with another number of nodes, change the address book and `replicas`.
 # To scale a running cluster, see docs/reference/members.md.

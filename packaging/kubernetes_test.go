@@ -84,7 +84,8 @@ func TestTheManifestAppliesOverEarlierOnes(t *testing.T) {
 serviceName: foxmq-nodes
 podManagementPolicy: Parallel
 selector: {matchLabels: {app.kubernetes.io/name: foxmq}}
-volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}}]`), &released))
+volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}}]
+`), &released))
 	now := read(t).set.Spec
 	released.Replicas, released.Template = now.Replicas, now.Template
 	if !reflect.DeepEqual(now, released) {

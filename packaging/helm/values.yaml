@@ -1,6 +1,7 @@
-# The objects are named after the release, written NAME below.
+# The objects are named after the release, written NAME below. Give helm upgrade all your values again, or --reuse-values.
 
 # The number of nodes. Four tolerate one failure, and seven two. To change it later, see docs/reference/members.md.
+# Do not roll back to a revision with another number: Helm then checks nothing.
 # With fewer than four, none may be away, so the disruption budget holds up every drain of their machines.
 members: 4
 
@@ -23,7 +24,7 @@ tls:
   only: false # close port 1883 to everything outside the pod
 
 # The text of configuration files, as from --set-file files.users=foxmq.d/users.toml. Adding or removing a file, or changing
-# foxmq, restarts the pods one by one. Other changes arrive within about a minute. The Secret NAME may hold the files instead.
+# foxmq, restarts the pods one by one. Other changes arrive within about a minute. An empty one comes from the Secret NAME, if there.
 files:
   foxmq: ""
   users: ""
@@ -40,6 +41,7 @@ secrets:
 
 prometheus:
   # Opens the admin listener, port 9883, to other pods. The Secret NAME-files gets an admin-token, and a viewer's prometheus-token.
+  # Upgrades keep both. A tool that only renders the chart makes new ones each time, so let it ignore changes of that Secret.
   enabled: false
   operator: true # add a PodMonitor and the alert rules, which need the Prometheus Operator
   labels: {} # by which your Prometheus selects these two, such as {release: monitoring}

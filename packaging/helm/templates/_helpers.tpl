@@ -3,13 +3,13 @@
 {app.kubernetes.io/name: {{ quote .Release.Name }}}
 {{- end }}
 
-{{/* The configuration files that values provide, as JSON: their names and texts. */}}
+{{/* The configuration files that values provide, as JSON: their names, and their bytes in base64. */}}
 {{- define "foxmq.files" -}}
 {{- $files := dict }}
 {{- range $name, $text := .Values.files }}
-{{- if $text }}{{ $_ := set $files (print $name ".toml") $text }}{{ end }}
+{{- if $text }}{{ $_ := set $files (print $name ".toml") (b64enc $text) }}{{ end }}
 {{- end }}
-{{- if .Values.prometheus.enabled }}{{ $_ := set $files "tokens.toml" (default "" .Values.files.tokens) }}{{ end }}
+{{- if .Values.prometheus.enabled }}{{ $_ := set $files "tokens.toml" "" }}{{/* files.yaml fills it */}}{{ end }}
 {{- toJson $files }}
 {{- end }}
 

@@ -21,11 +21,8 @@
 {{- $remedy := printf "set members=%d, or first change the members as docs/reference/members.md says" $keys }}
 {{- fail (printf "members is %v, but the Secret %s has keys for %d pods: %s" .Values.members $name $keys $remedy) }}
 {{- end }}
-{{- range $file, $_ := include "foxmq.files" . | fromJson }}
-{{- if hasKey $data $file }}
-{{- $remedy := printf "put its text into files.%s, and remove it from the Secret" (trimSuffix ".toml" $file) }}
-{{- fail (printf "with these values the chart writes %s, which the Secret %s has too: %s" $file $name $remedy) }}
-{{- end }}
+{{- if and .Values.prometheus.enabled (hasKey $data "tokens.toml") (not .Values.files.tokens) }}
+{{- fail (printf "the token for Prometheus would hide tokens.toml of the Secret %s: put that file's text into files.tokens" $name) }}
 {{- end }}
 {{- else if lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) }}
 {{- $remedy := printf "restore the Secret, or delete the claims data-%s-N to begin without data" $name }}
