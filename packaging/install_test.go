@@ -147,12 +147,18 @@ func TestTheChartMustFitTheCluster(t *testing.T) {
 }
 
 func TestFilesArriveAsSaved(t *testing.T) {
-	const utf16 = "\xff\xfe#\x00\r\x00\n\x00"
-	file := t.TempDir() + "/users.toml"
-	must(t, os.WriteFile(file, []byte(utf16), 0o600))
-	s := startAPIServer(t)
-	must(t, s.helm(t, "install", "foxmq", chart, "--set", "keys.job=false", "--set-file", "files.users="+file))
-	if got := s.secret(t, "foxmq-files")["users.toml"]; string(got) != utf16 {
+	const utf16, utf8 = "\xff\xfe#\x00\r\x00\n\x00", "\uFEFF# Jürgen <&>\r\n"
+	s, file := startAPIServer(t), t.TempDir()+"/users.toml"
+	install := func(text string) error {
+		must(t, os.WriteFile(file, []byte(text), 0o600))
+		return s.helm(t, "install", "foxmq", chart, "--set", "keys.job=false", "--set-file", "files.users="+file)
+	}
+	if err := install(utf16); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+		t.Errorf("a file that an upgrade would damage: %v", err)
+	}
+	must(t, install(utf8))
+	must(t, s.helm(t, "upgrade", "foxmq", chart, "--reuse-values"))
+	if got := s.secret(t, "foxmq-files")["users.toml"]; string(got) != utf8 {
 		t.Errorf("got %q", got)
 	}
 }

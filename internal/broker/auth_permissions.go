@@ -36,7 +36,7 @@ func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
 	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
 		return false
 	}
-	if c.broker.config.Sparkplug && !empty && strings.HasPrefix(name, topic.CertificatePrefix) { // only a birth may set a certificate
+	if c.broker.config.Sparkplug && (!empty || !retain) && strings.HasPrefix(name, topic.CertificatePrefix) { // only a birth may set one
 		return false
 	}
 	plain := isReserved(name) && !c.broker.hasQueues()

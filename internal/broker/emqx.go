@@ -20,7 +20,7 @@ const (
 	emqxExclusive = "$exclusive/"
 	emqxEvents    = "$SYS/brokers/"
 
-	// emqxMaxDelay is the lowest number after emqxDelayed that is a Unix time, and not a count of seconds.
+	// emqxMaxDelay is the longest delay in EMQX. A higher number is a Unix time there, which may be at most this long ago.
 	emqxMaxDelay = 42_949_670
 )
 
@@ -46,8 +46,9 @@ func (c *client) fromEMQXTopic(name string) string {
 		return name
 	}
 	number, _, _ := strings.Cut(rest, "/")
-	if at, err := strconv.ParseInt(number, 10, 64); err == nil && at >= emqxMaxDelay {
-		rest = decimal(max(0, at-time.Now().Unix())) + rest[len(number):]
+	now := time.Now().Unix()
+	if at, err := strconv.ParseInt(number, 10, 64); err == nil && at >= max(emqxMaxDelay, now-emqxMaxDelay) {
+		rest = decimal(max(0, at-now)) + rest[len(number):]
 	}
 	return topic.DelayPrefix + rest
 }

@@ -48,6 +48,8 @@ func (r Revoked) add(data, authorities []byte) error {
 	if err != nil {
 		return errors.New("is damaged or something else; want PEM blocks X509 CRL in UTF-8, or one list in DER")
 	}
+	unsigned := fmt.Errorf("is signed by none of the authorities in --tls-client-ca-file; add the certificate of %q there",
+		list.TBSCertList.Issuer)
 	for block, rest := pem.Decode(authorities); block != nil; block, rest = pem.Decode(rest) {
 		if issuer, err := x509.ParseCertificate(block.Bytes); err == nil && issuer.CheckCRLSignature(list) == nil {
 			for _, entry := range list.TBSCertList.RevokedCertificates {
@@ -56,10 +58,10 @@ func (r Revoked) add(data, authorities []byte) error {
 				}
 				r[string(issuer.RawSubject)+entry.SerialNumber.String()] = true
 			}
-			return nil
+			unsigned = nil // go on: one key may have certificates under several names
 		}
 	}
-	return fmt.Errorf("is signed by none of the authorities in --tls-client-ca-file; add the certificate of %q there", list.TBSCertList.Issuer)
+	return unsigned
 }
 
 // Check returns an error if the client's certificate is revoked, or that of an authority above it.

@@ -13,13 +13,13 @@ import (
 // accessRule is an [[access]] table of users.toml. A list that is left out matches every client.
 type accessRule struct {
 	Action   string   `toml:"action"`
-	Networks []string `toml:"networks"`
-	Users    []string `toml:"users"`
-	Clients  []string `toml:"clients"`
+	Networks []string `toml:"networks" spelling:"one"`
+	Users    []string `toml:"users" spelling:"one"`
+	Clients  []string `toml:"clients" spelling:"one"`
 	prefixes []netip.Prefix
 }
 
-// parse checks the rule, and fills in its prefixes.
+// parse checks the rule, normalizes its names, and fills in its prefixes.
 func (r *accessRule) parse() error {
 	if !slices.Contains([]string{"allow", "deny", "trust"}, r.Action) {
 		return fmt.Errorf(`action = %q: want "allow", "deny" or "trust"`, r.Action)
@@ -27,9 +27,11 @@ func (r *accessRule) parse() error {
 	if r.Action == "trust" && r.Networks == nil {
 		return errors.New(`action = "trust" needs networks, since a client can claim any user name and client id`)
 	}
-	for _, pattern := range slices.Concat(r.Users, r.Clients) {
-		if strings.Contains(strings.TrimSuffix(pattern, "*"), "*") {
-			return fmt.Errorf("%q: a * can stand only at the end of a name", pattern)
+	for _, patterns := range [][]string{r.Users, r.Clients} {
+		for i, pattern := range patterns {
+			if patterns[i] = Normal(pattern); strings.Contains(strings.TrimSuffix(pattern, "*"), "*") {
+				return fmt.Errorf("%q: a * can stand only at the end of a name", pattern)
+			}
 		}
 	}
 	for _, network := range r.Networks {
@@ -45,6 +47,7 @@ func (r *accessRule) parse() error {
 // Access reports whether the first access rule that matches a client refuses it, or lets it in without a password. The user is "" for an
 // anonymous client. The address must not be IPv4-mapped. It is zero for a client that has none, which is in no network.
 func (s *Store) Access(user, client string, from netip.Addr) (denied, trusted bool) {
+	user, client = Normal(user), Normal(client)
 	for _, r := range s.accounts.Load().access {
 		inside := r.Networks == nil || slices.ContainsFunc(r.prefixes, func(p netip.Prefix) bool { return p.Contains(from) })
 		if inside && matchesName(r.Users, user) && matchesName(r.Clients, client) {
@@ -55,9 +58,8 @@ func (s *Store) Access(user, client string, from netip.Addr) (denied, trusted bo
 }
 
 func matchesName(patterns []string, name string) bool {
-	name = Normal(name)
 	return patterns == nil || slices.ContainsFunc(patterns, func(pattern string) bool {
-		start, open := strings.CutSuffix(Normal(pattern), "*")
+		start, open := strings.CutSuffix(pattern, "*")
 		return name == start || open && strings.HasPrefix(name, start)
 	})
 }

@@ -43,6 +43,9 @@ func TestTheFirstAccessRuleDecides(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if Replace(path, Credential{"c", hash}) == nil {
+		t.Error("replacing all users drops the rules")
+	}
 	s, err := Open(Config{UsersFile: path})
 	if err != nil || !s.Trusts() {
 		t.Fatal("no rule trusts:", err)
@@ -87,6 +90,15 @@ func TestBadAccessRulesNameTheLine(t *testing.T) {
 		_, err := parseAccounts("users.toml", []byte("[[access]]\naction = 'allow'\n[[access]]\n"+rule))
 		if err == nil || !strings.Contains(err.Error(), "users.toml"+want) {
 			t.Errorf("%s: %v, want %s", rule, err, want)
+		}
+	}
+}
+
+func TestASecondSpellingDropsNoRule(t *testing.T) {
+	const deny = "[[access]]\naction = 'deny'\nusers = ['bob']\n"
+	for _, more := range []string{"[[Access]]\naction = 'allow'\n", "Users = ['eve']\n"} {
+		if _, err := parseAccounts("users.toml", []byte(deny+more)); err == nil || !strings.Contains(err.Error(), "other capitals") {
+			t.Errorf("%q: %v", more, err)
 		}
 	}
 }

@@ -26,7 +26,7 @@ type accountsFile struct {
 		PasswordHash string `toml:"password-hash"`
 		limitKeys
 	} `toml:"users"`
-	Access []tomlfile.Located[accessRule] `toml:"access"`
+	Access []tomlfile.Located[accessRule] `toml:"access" spelling:"one"`
 }
 
 // accounts is the content of users.toml. It is immutable.

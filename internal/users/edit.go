@@ -96,10 +96,14 @@ func readForAdd(path string, added ...Credential) ([]byte, error) {
 	return data, nil
 }
 
-// Replace overwrites the file, so that it contains only the given users.
+// Replace overwrites the file, so that it contains only the given users. It refuses to drop access rules, which would let clients in.
 func Replace(path string, added ...Credential) error {
-	if _, err := readForEdit(path); err != nil {
+	data, err := readForEdit(path)
+	if err != nil {
 		return err
+	}
+	if old, err := parseAccounts(path, data); err == nil && len(old.access) > 0 {
+		return fmt.Errorf("%s has access rules, which would be lost; drop users with foxmq user remove", path)
 	}
 	return replace(path, appendRecords(nil, added))
 }

@@ -13,6 +13,7 @@ var notRun = map[string]string{
 	"kubectl create secret generic foxmq --from-file=foxmq.d":                                               noKubernetes,
 	"kubectl create secret generic foxmq --from-file=foxmq.d --dry-run=client -o yaml | kubectl apply -f -": noKubernetes,
 	"helm install foxmq packaging/helm --set image=IMAGE":                                                   noKubernetes,
+	"kubectl delete -f kubernetes.yaml":                                                                     noKubernetes,
 	"kubectl apply -f kubernetes.yaml":                                                                      noKubernetes,
 
 	"go get github.com/foxmq/foxmq":                      noNetwork,

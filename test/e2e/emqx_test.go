@@ -153,7 +153,7 @@ func TestEMQXTopicsFollowSessionsAndPermissions(t *testing.T) {
 		other.Expect("SUBACK 8f", subscribe(mqtt.Subscription{Filter: prefix}))
 		other.Expect("SUBACK 87", subscribe(mqtt.Subscription{Filter: prefix + "secret"}))
 	}
-	for topic, want := range map[string]string{"1/secret": "87", "soon/door": "83", "1": "83", "99999999999999/door": "83"} {
+	for topic, want := range map[string]string{"1/secret": "87", "soon/door": "83", "1": "83", "1600000000/door": "83"} {
 		other.Expect("PUBACK "+want, &mqtt.Publish{Topic: "$delayed/" + topic, QoS: 1, PacketID: 1})
 	}
 	other.Subscribe("door", 0)

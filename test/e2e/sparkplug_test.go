@@ -57,5 +57,6 @@ func TestSparkplugBirthsAreRetainedAtTheirOwnIndex(t *testing.T) {
 	host.expect("end")
 	forger := kit.Connect(t, c.Nodes[3].MQTT, mqtt.Connect{CleanStart: true})
 	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: prefix + node, Payload: []byte("forged"), Retain: true, QoS: 1, PacketID: 1})
+	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: prefix + node, QoS: 1, PacketID: 1})
 	forger.Expect("PUBACK", &mqtt.Publish{Topic: prefix + node, Retain: true, QoS: 1, PacketID: 1})
 }

@@ -130,7 +130,7 @@ func (s *Source) readRest(p []byte) (n int, err error) {
 		return n, err
 	}
 	b.into = p
-	if err = b.raw.Read(b.more); s.timedOutEarly(err) { // a connection does not rest in the middle of a packet
+	for err = b.raw.Read(b.more); s.timedOutEarly(err); { // a connection does not rest in the middle of a packet
 		err = b.raw.Read(b.more)
 	}
 	b.into = nil

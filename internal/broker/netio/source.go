@@ -106,11 +106,16 @@ func (s *Source) setDeadline(now time.Time) {
 		return
 	}
 	s.deadline = now.Add(s.idleTimeout + deadlineSlack)
-	if s.mayRest && s.idleTimeout > RestAfter {
-		s.Deadlines.setRead(now.Add(RestAfter + deadlineSlack))
-	} else {
-		s.Deadlines.setRead(s.deadline)
+	s.armDeadline(now)
+}
+
+// armDeadline gives the socket the keep alive's deadline, or the time at which the connection may rest if that is earlier.
+func (s *Source) armDeadline(now time.Time) {
+	at := now.Add(RestAfter + deadlineSlack)
+	if !s.mayRest || s.deadline.Before(at) {
+		at = s.deadline
 	}
+	s.Deadlines.setRead(at)
 }
 
 // ExtendDeadline extends the deadline for the packet that is awaited.
@@ -120,7 +125,7 @@ func (s *Source) ExtendDeadline(d time.Duration) {
 	}
 	if s.late += d; s.late > deadlineSlack {
 		s.deadline, s.late = s.deadline.Add(s.late), 0
-		s.Deadlines.setRead(s.deadline)
+		s.armDeadline(time.Now())
 	}
 }
 

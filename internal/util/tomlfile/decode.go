@@ -126,6 +126,9 @@ func (d *decoder) storeStruct(table *node, v reflect.Value) error {
 		if field.Kind() == reflect.Map && n.kind == unstable.Table && len(n.children) == 0 {
 			continue // a table without keys leaves the map nil
 		}
+		if !field.IsZero() && v.Type().FieldByIndex(index).Tag.Get("spelling") == "one" { // a second spelling would replace the first
+			return d.fail(n, fmt.Errorf("%s is also written with other capitals; write it in one way", n.name))
+		}
 		if err := d.store(n, field); err != nil {
 			return err
 		}

@@ -7,6 +7,9 @@
 {{- define "foxmq.files" -}}
 {{- $files := dict }}
 {{- range $name, $text := .Values.files }}
+{{- if and $text (ne $text (toJson (list $text) | fromJsonArray | first)) }}{{/* Helm stores values as JSON, which damages other bytes */}}
+{{- fail (printf "files.%s is not UTF-8: save it as UTF-8" $name) }}
+{{- end }}
 {{- if $text }}{{ $_ := set $files (print $name ".toml") (b64enc $text) }}{{ end }}
 {{- end }}
 {{- if .Values.prometheus.enabled }}{{ $_ := set $files "tokens.toml" "" }}{{/* files.yaml fills it */}}{{ end }}
