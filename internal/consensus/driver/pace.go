@@ -135,7 +135,7 @@ func (d *Driver) spacing() int64 {
 	case d.cfg.Source.Waiting(): // a busy member's transactions would be overtaken by later ones of members that send at once
 		interval /= 2
 	case !c.unseenMatters: // there are neither transactions nor witnesses to pass on, and an urgent event usually comes first
-		interval += interval / 2
+		interval += interval / 3
 	}
 	return max(c.minAverage, interval, c.pace)
 }
