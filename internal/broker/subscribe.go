@@ -57,7 +57,6 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 	q.wantClaims(p)
 	for i, code := range q.codes {
 		if s := &p.Subscriptions[i]; code < 0x80 && q.classify(i, s.Filter) {
-			q.wantSystem(i, s, p.SubscriptionID)
 			q.addPending(s, p.SubscriptionID)
 		}
 	}
@@ -92,13 +91,6 @@ func (q *request) toReplica(s *mqtt.Subscription) replica.Subscription {
 	return replica.Subscription{
 		Filter: s.Filter, QoS: s.QoS, NoLocal: s.NoLocal, RetainAsPublished: s.RetainAsPublished, RetainHandling: s.RetainHandling,
 		Order: q.order, Sender: q.sender,
-	}
-}
-
-// wantSystem remembers a persistent session's subscription to $SYS topics, so that it gets their current values after SUBACK.
-func (q *request) wantSystem(index int, s *mqtt.Subscription, id uint32) {
-	if topic.IsSystem(s.Filter) && s.RetainHandling == 0 {
-		q.system = append(q.system, systemRequest{index, s.Filter, id})
 	}
 }
 

@@ -25,7 +25,6 @@ type request struct {
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
 	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them; otherwise nil
 	explanation   explanation
-	system        []systemRequest
 	replays       []*replay             // the retained messages to send for the current chunk
 	pending       []pendingSubscription // the subscriptions in q.ordered; owned by the apply goroutine once a chunk is submitted
 
@@ -36,13 +35,6 @@ type request struct {
 	caughtUp bool                // a work queue was not found, and the request has already waited once for this node to catch up
 	terms    *replica.QueueTerms // the queue settings in the user properties; nil until readTerms has parsed them
 	badTerms error
-}
-
-// systemRequest is a replicated subscription to $SYS topics, which gets their current values after SUBACK.
-type systemRequest struct {
-	index  int // the filter's index in the packet
-	filter string
-	id     uint32
 }
 
 // decided stores the reason codes that the state machine has returned for the next chunk of filters.

@@ -129,7 +129,7 @@ func (d *dispatcher) retained(s subscription, kept replica.Retained, now int64) 
 	return e
 }
 
-// pendingSubscription is a replicated subscription that was requested and has no result yet.
+// pendingSubscription is a replicated subscription of a SUBSCRIBE that was not answered yet.
 type pendingSubscription struct {
 	filter string
 	subscription
@@ -146,11 +146,11 @@ func (q *request) addPending(s *mqtt.Subscription, id uint32) {
 // The state machine decides which retained messages a persistent session gets, but those at QoS 0 need not wait in the queue: they can be
 // fetched as the client reads. It returns nil if a subscription's Retain Handling is not 0, since it may then get no retained messages.
 func (q *request) lazyReplay(codes []mqtt.ReasonCode, index uint64) *replay {
-	if len(q.pending) < len(codes) {
+	if len(q.pending) == 0 {
 		return nil // the request is an UNSUBSCRIBE
 	}
-	chunk := q.pending[:len(codes)]
-	q.pending = q.pending[len(codes):]
+	end := len(q.ordered) - len(q.undecided) // q.decided has just counted the chunk
+	chunk := q.pending[end-len(codes) : end]
 	r := &replay{index: index, persistent: true}
 	for i := range chunk {
 		switch a := &chunk[i]; {

@@ -79,10 +79,10 @@ func (d *dispatcher) replaySystem(c *client, filter string, s subscription) {
 	}
 }
 
-// replaySystemAll sends the current $SYS values for those subscriptions of a SUBSCRIBE that the state machine keeps.
+// replaySystemAll sends the current $SYS values for those subscriptions of a SUBSCRIBE that the state machine keeps, after SUBACK.
 func (d *dispatcher) replaySystemAll(q *request) {
-	for _, s := range q.system {
-		if q.codes[s.index] < 0x80 {
+	for i, s := range q.pending {
+		if topic.IsSystem(s.filter) && s.always && !q.codes[q.ordered[i]].Failed() {
 			d.replaySystem(q.client, s.filter, subscription{id: s.id})
 			d.wakeLater(q.client)
 		}
