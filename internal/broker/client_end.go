@@ -103,14 +103,13 @@ func (c *client) hangUp(sentDisconnect bool) {
 // reason counts the error that ended the connection, and returns the reason code to send.
 func (c *client) reason(err error) mqtt.ReasonCode {
 	counters := &c.broker.counters
-	var protocol *mqtt.Error
-	switch {
+	switch protocol, isProtocol := errors.AsType[*mqtt.Error](err); {
 	case errors.Is(err, errUnavailable):
 		return mqtt.ServerBusy
 	case errors.Is(err, errTooFast):
 		counters.tooFast.Add(1)
 		return mqtt.MessageRateTooHigh
-	case errors.As(err, &protocol):
+	case isProtocol:
 		counters.protocol.Add(1)
 		return protocol.Code
 	case errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil:

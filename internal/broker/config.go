@@ -173,7 +173,7 @@ type Config struct {
 // withDefaults returns a copy in which zero fields have their defaults.
 func (c Config) withDefaults() Config {
 	if c.SystemTime == nil {
-		c.SystemTime = func(at int64) time.Time { return time.Unix(0, at).UTC() }
+		c.SystemTime = orderTime
 	}
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, 10*time.Second)
 	c.Hooks.Timeout = cmp.Or(c.Hooks.Timeout, 5*time.Second)
@@ -192,17 +192,11 @@ func (c Config) withDefaults() Config {
 	c.MaxQueuedMessages = cmp.Or(c.MaxQueuedMessages, 1<<16)
 	c.MaxQueuedBytes = cmp.Or(c.MaxQueuedBytes, 32<<20)
 	c.MaxQueuedBytesTotal = cmp.Or(c.MaxQueuedBytesTotal, 1<<30)
-	if c.Log == nil {
-		c.Log = zap.NewNop()
-	}
-	if c.AllowAnonymous == nil {
-		c.AllowAnonymous = never
-	}
-	if c.IgnoreNames == nil {
-		c.IgnoreNames = never
-	}
-	if c.Silent == nil {
-		c.Silent = never
+	c.Log = cmp.Or(c.Log, zap.NewNop())
+	for _, f := range []*func() bool{&c.AllowAnonymous, &c.IgnoreNames, &c.Silent, &c.Alone, &c.NamesUsers} {
+		if *f == nil {
+			*f = func() bool { return false }
+		}
 	}
 	if c.Access == nil {
 		c.Access = func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, false }
@@ -214,8 +208,6 @@ func (c Config) withDefaults() Config {
 	c.Permissions = cmp.Or[Authorizer](c.Permissions, everythingAllowed{})
 	return c
 }
-
-func never() bool { return false }
 
 // validate checks a Config whose defaults have been filled in.
 func (c *Config) validate() error {

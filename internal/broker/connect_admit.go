@@ -14,11 +14,11 @@ import (
 func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	c := h.client
 	h.awaitOldConnection()
-	if alone := c.broker.config.Alone; p.ClientID != "" && (alone == nil || !alone()) {
+	if p.ClientID != "" && !c.broker.config.Alone() {
 		h.awaitElsewhere()
 	}
 	cmd := &replica.Connect{Connection: c.number, ClientID: c.id, Clean: h.clean, Expiry: c.expiry}
-	if names := c.broker.config.NamesUsers; names != nil && names() && len(c.shownUser()) <= replica.MaxUser {
+	if c.broker.config.NamesUsers() && len(c.shownUser()) <= replica.MaxUser {
 		cmd.User = c.shownUser()
 	}
 	cmd.Bound = c.broker.config.BindClientIDs && c.broker.hasShares()

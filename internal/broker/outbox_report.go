@@ -43,12 +43,10 @@ func (o *outbox) reportAfter(wait time.Duration) {
 	if !pace.Sleep(o.client.ctx, wait) {
 		return // outbox.finish has made the last report
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.delayed = false
-	if o.phase == connected {
+	o.whileConnected(func() {
+		o.delayed = false
 		o.report()
-	}
+	})
 }
 
 // report submits an Ack command that lists the messages that the client has acknowledged, if any, by their numbers in the state machine.

@@ -146,15 +146,14 @@ func (u *publisher) resolveAlias(p *mqtt.Publish) error {
 	if alias > u.client.initialLimits.MaxTopicAliases {
 		return &mqtt.Error{Code: mqtt.TopicAliasInvalid}
 	}
-	known := &u.aliases
-	for len(*known) < alias {
-		*known = append(*known, "")
+	for len(u.aliases) < alias {
+		u.aliases = append(u.aliases, "")
 	}
 	if p.Topic != "" {
-		(*known)[alias-1] = p.Topic
+		u.aliases[alias-1] = p.Topic
 		return nil
 	}
-	if p.Topic = (*known)[alias-1]; p.Topic == "" {
+	if p.Topic = u.aliases[alias-1]; p.Topic == "" {
 		return &mqtt.Error{Code: mqtt.ProtocolError}
 	}
 	return nil

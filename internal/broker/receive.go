@@ -84,8 +84,7 @@ func (c *client) onDisconnect(p *mqtt.Disconnect) error {
 		if p.SessionExpiry > 0 && !c.mayExtendSession {
 			return &mqtt.Error{Code: mqtt.ProtocolError}
 		}
-		expiry := c.broker.limitExpiry(p.SessionExpiry)
-		c.input.lastExpiry = &expiry
+		c.input.lastExpiry = new(c.broker.limitExpiry(p.SessionExpiry))
 	}
 	if p.Code == mqtt.NormalDisconnection {
 		return errDisconnect

@@ -34,17 +34,14 @@ func (c *client) sendReceipt(p *mqtt.Subscribe) error {
 	if errors.Is(err, errHook) {
 		return err
 	}
-	answer := &mqtt.Suback{PacketID: p.PacketID, Codes: []mqtt.ReasonCode{code}}
+	q := &request{client: c, packetID: p.PacketID, codes: []mqtt.ReasonCode{code}}
 	if err != nil {
 		c.logRefusal("receipt refused", zap.Error(err))
-		if answer.ReasonString = err.Error(); c.terse || !c.outbox.fits(len(answer.Append(nil, c.version))) { // [MQTT-3.9.2-1]
-			answer.ReasonString = ""
-		}
-	}
-	c.outbox.sendControl(answer)
-	if err != nil {
+		q.explanation.reason = err.Error()
+		q.answer()
 		return nil
 	}
+	q.answer()
 	m := &replica.Message{Topic: message.Topic, Payload: message.Payload}
 	e := entry(outgoing{message: m, extras: extras(message.SubscriptionIDs, nil, false)}, 0, 0)
 	// Only the goroutine that applies ordered commands may add to the count of bytes in all clients' queues (queueTotal).
