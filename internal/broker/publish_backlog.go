@@ -38,21 +38,15 @@ func (b *backlog) add(p postponed) {
 	b.waiting = append(b.waiting, p)
 	b.resize(p.size)
 	if len(b.waiting) == 1 {
-		b.client.helpers.Go(b.run)
+		b.client.helpers.Go(func() { b.run(p) })
 	}
 }
 
-// run submits the waiting commands until none is left.
-func (b *backlog) run() {
-	for head, more := b.head(), true; more; head, more = b.next() {
+// run submits the waiting commands, of which head is the oldest, until none is left.
+func (b *backlog) run(head postponed) {
+	for more := true; more; head, more = b.next() {
 		b.client.submitOne(head)
 	}
-}
-
-func (b *backlog) head() postponed {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.waiting[0]
 }
 
 // next removes the oldest command and returns the one after it.
