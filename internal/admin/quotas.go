@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -100,7 +101,7 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 
 // addNodeAccounts adds this node's local pools to the list, and a user's use of them. An empty user means all users.
 func (s *Server) addNodeAccounts(list *AccountList, user string) error {
-	for p := range broker.Pools {
+	for p := range quota.Pools {
 		list.NodePools = append(list.NodePools, Pool{p.String(), s.cfg.Broker.PoolSize(p), strings.HasSuffix(p.String(), "_bytes")})
 	}
 	holdings, err := s.cfg.Broker.Holdings()
@@ -108,7 +109,7 @@ func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	list.NodeAccounts = []Account{}
 	for _, h := range holdings[:min(len(holdings), maxAccounts)] {
 		a := describeAccount(&replica.AccountView{Holder: h.Holder, Quota: replica.AllAmounts(replica.NoQuota)})
-		for p := range broker.Pools {
+		for p := range quota.Pools {
 			if h.Held[p] != 0 {
 				a.Held[p.String()] = h.Held[p]
 			}

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
@@ -120,7 +121,7 @@ func TestProgramsSeeAnAliasOnlyForACredential(t *testing.T) {
 					shown["the loss"] = owner.User
 				}
 			}
-			if k.holds(want, broker.PoolConnections) != 1 {
+			if k.holds(want, quota.PoolConnections) != 1 {
 				t.Errorf("%+v: %q holds no connection", test, want)
 			}
 			for where, name := range shown {

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/broker/throttle"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -70,11 +71,11 @@ func (c *client) startHistoryReader() {
 
 func (h *historyReader) run() {
 	c := h.client
-	crowded := !c.account().Take(PoolReaders, 1)
+	crowded := !c.account().Take(quota.PoolReaders, 1)
 	if crowded {
-		c.recordShareRefusal(PoolReaders)
+		c.recordShareRefusal(quota.PoolReaders)
 	} else {
-		defer c.account().Charge(PoolReaders, -1)
+		defer c.account().Charge(quota.PoolReaders, -1)
 	}
 	defer h.hold(0)
 	for began := time.Now(); h.awaitRoom() && h.refresh(); {
@@ -103,11 +104,11 @@ func (h *historyReader) hold(bytes int) bool {
 	if bytes <= largeMessage {
 		bytes = 0
 	}
-	bytes = int(min(int64(bytes), c.broker.PoolSize(PoolHistoryBytes)/8*7))
+	bytes = int(min(int64(bytes), c.broker.PoolSize(quota.PoolHistoryBytes)/8*7))
 	switch more := bytes - h.held; {
 	case more < 0:
-		c.account().Charge(PoolHistoryBytes, more)
-	case more > 0 && !c.account().Take(PoolHistoryBytes, more):
+		c.account().Charge(quota.PoolHistoryBytes, more)
+	case more > 0 && !c.account().Take(quota.PoolHistoryBytes, more):
 		return false
 	}
 	h.held = bytes

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -128,8 +129,8 @@ func (c *client) checkHistoryStart(from *replica.Start, seen string) error {
 	switch {
 	case store == nil || !store.Keeps():
 		return errNotKept
-	case !c.account().HasRoom(PoolReaders, 1):
-		c.recordShareRefusal(PoolReaders)
+	case !c.account().HasRoom(quota.PoolReaders, 1):
+		c.recordShareRefusal(quota.PoolReaders)
 		return errReaders
 	}
 	if err := followRestore(store, from, seen); err != nil {

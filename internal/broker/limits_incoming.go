@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker/netio"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -25,7 +26,7 @@ func (c *client) CountPacket(bytes int) error {
 	if bytes = min(bytes, c.initialLimits.MaxPacketSize); bytes <= max(held, netio.FreeBytes) {
 		return nil
 	}
-	if !c.account().TakeBelow(PoolIncomingBytes, bytes-held, b.PoolSize(PoolIncomingBytes)/4) {
+	if !c.account().TakeBelow(quota.PoolIncomingBytes, bytes-held, b.PoolSize(quota.PoolIncomingBytes)/4) {
 		bytes = c.initialLimits.MaxPacketSize
 		if err := c.awaitIncoming(bytes - held); err != nil {
 			return err
@@ -42,7 +43,7 @@ func (c *client) awaitIncoming(bytes int) error {
 	ctx, cancel := context.WithTimeout(c.ctx, incomingWait)
 	defer cancel()
 	switch {
-	case c.await(ctx, PoolIncomingBytes, bytes):
+	case c.await(ctx, quota.PoolIncomingBytes, bytes):
 		c.source.ExtendDeadline(time.Since(began))
 		return nil
 	case c.ctx.Err() != nil:
@@ -54,7 +55,7 @@ func (c *client) awaitIncoming(bytes int) error {
 // ReleasePacket returns the bytes that CountPacket has charged to the pool, except for the given number of bytes to keep.
 func (c *client) ReleasePacket(keep int32) {
 	if c.input.packet > keep {
-		c.account().Charge(PoolIncomingBytes, int(keep-c.input.packet))
+		c.account().Charge(quota.PoolIncomingBytes, int(keep-c.input.packet))
 		c.input.packet = keep
 	}
 }
@@ -63,14 +64,14 @@ func (c *client) ReleasePacket(keep int32) {
 // backlogLimit always allows a backlog of that size. The caller holds mu.
 func (b *backlog) resize(more int) {
 	if steps := max(1, (b.bytes+more)/netio.FreeBytes) - max(1, b.bytes/netio.FreeBytes); steps != 0 {
-		b.client.account().Charge(PoolIncomingBytes, steps*netio.FreeBytes)
+		b.client.account().Charge(quota.PoolIncomingBytes, steps*netio.FreeBytes)
 	}
 	b.bytes += more
 }
 
 // backlogLimit returns the size of the backlog, in bytes, above which the broker stops reading from the client.
 func (c *client) backlogLimit() int {
-	if c.backlog.exceeds(netio.FreeBytes) && !c.account().HasRoom(PoolIncomingBytes, netio.FreeBytes) {
+	if c.backlog.exceeds(netio.FreeBytes) && !c.account().HasRoom(quota.PoolIncomingBytes, netio.FreeBytes) {
 		return min(netio.FreeBytes, c.initialLimits.MaxPacketSize)
 	}
 	return c.initialLimits.MaxPacketSize

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -49,11 +50,11 @@ func TestAGreedyUserLeavesRoomForLongPackets(t *testing.T) {
 					way(p)
 					k.settle()
 				}
-				if held := k.holds("eve", broker.PoolIncomingBytes); held < incomingPool/4*3 || held > incomingPool/8*7 {
+				if held := k.holds("eve", quota.PoolIncomingBytes); held < incomingPool/4*3 || held > incomingPool/8*7 {
 					t.Errorf("Eve holds %d bytes", held)
 				}
 				bob.publish("bob", strings.Repeat("x", 300_000), 1, 1)
-				if held := k.holds("bob", broker.PoolIncomingBytes); held == 0 {
+				if held := k.holds("bob", quota.PoolIncomingBytes); held == 0 {
 					t.Error("Bob's packet was not read")
 				}
 				k.stream.limit(1000)
@@ -64,7 +65,7 @@ func TestAGreedyUserLeavesRoomForLongPackets(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				k.join("0", mqtt.V5, asEve)
-				if eve, bob := k.holds("eve", broker.PoolIncomingBytes), k.holds("bob", broker.PoolIncomingBytes); eve != 0 || bob != 0 {
+				if eve, bob := k.holds("eve", quota.PoolIncomingBytes), k.holds("bob", quota.PoolIncomingBytes); eve != 0 || bob != 0 {
 					t.Errorf("in the end Eve holds %d bytes, Bob %d", eve, bob)
 				}
 			})
@@ -96,7 +97,7 @@ func TestLongPacketsWaitForRoom(t *testing.T) {
 		time.Sleep(time.Minute)
 		k.peers[0].gets()
 		k.peers[clients-1].gets("DISCONNECT 97", "closed")
-		k.expectRefusals(broker.PoolIncomingBytes)
+		k.expectRefusals(quota.PoolIncomingBytes)
 	})
 }
 
@@ -112,7 +113,8 @@ func TestAReceivedPacketCountsOnlyItsLength(t *testing.T) {
 			p.publish("eve", strings.Repeat("x", size), 0, 0)
 			k.settle()
 		}
-		if held, read := k.holds("eve", broker.PoolIncomingBytes), k.broker.Stats().BytesReceived; held > clients*(size+100) || read < clients*size {
+		held, read := k.holds("eve", quota.PoolIncomingBytes), k.broker.Stats().BytesReceived
+		if held > clients*(size+100) || read < clients*size {
 			t.Errorf("%d bytes are counted, %d were read", held, read)
 		}
 	})

@@ -13,23 +13,8 @@ import (
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
-// Pool names a limited resource of a node.
-type Pool = quota.Pool
-
 // UserLimits bound all connections of one user on this node.
 type UserLimits = quota.Limits
-
-// A pool is a limited resource of a node. Each user may hold only a part of it, its share (docs/reference/limits.md, "Shares of one node").
-const (
-	PoolConnections       = quota.PoolConnections
-	PoolSubscriptionBytes = quota.PoolSubscriptionBytes
-	PoolQueuedBytes       = quota.PoolQueuedBytes
-	PoolReaders           = quota.PoolReaders
-	PoolHistoryBytes      = quota.PoolHistoryBytes
-	PoolReceipts          = quota.PoolReceipts
-	PoolIncomingBytes     = quota.PoolIncomingBytes
-	Pools                 = quota.Pools
-)
 
 const (
 	// maxHistoryReaders is the size of PoolReaders. One user's share of it is 1,024 clients; the rest is reserved for other users.
@@ -39,9 +24,9 @@ const (
 )
 
 // PoolSize returns the limit of a pool.
-func (b *Broker) PoolSize(p Pool) int64 {
+func (b *Broker) PoolSize(p quota.Pool) int64 {
 	l := b.limits.Load()
-	return int64([Pools]int{
+	return int64([quota.Pools]int{
 		l.MaxConnections, l.MaxSubscriptionBytes, l.MaxQueuedBytesTotal, maxHistoryReaders, l.MaxQueuedBytesTotal / 2, maxReceipts, l.MaxIncomingBytes,
 	}[p])
 }
@@ -55,9 +40,9 @@ func (c *client) account() *quota.Account {
 }
 
 // poolState returns the size of a pool and the part that is reserved for other users, given the pool's current use.
-func (b *Broker) poolState(p Pool, used int64) share.Pool {
+func (b *Broker) poolState(p quota.Pool, used int64) share.Pool {
 	state := share.Of(b.PoolSize(p), used)
-	if p == PoolConnections {
+	if p == quota.PoolConnections {
 		state.Reserve = b.reservedConnections(state.Size)
 	}
 	return state
@@ -73,7 +58,7 @@ func (b *Broker) reservedConnections(limit int64) int64 {
 }
 
 // await takes n units of a pool as soon as the user's share allows it. If ctx ends first, it records a refusal and returns false.
-func (c *client) await(ctx context.Context, p Pool, n int) bool {
+func (c *client) await(ctx context.Context, p quota.Pool, n int) bool {
 	ok := c.account().Await(ctx, p, n)
 	if !ok && c.ctx.Err() == nil {
 		c.recordShareRefusal(p)
@@ -82,7 +67,7 @@ func (c *client) await(ctx context.Context, p Pool, n int) bool {
 }
 
 // recordShareRefusal records that the client was refused something because its user has used up its share of the pool.
-func (c *client) recordShareRefusal(p Pool) {
+func (c *client) recordShareRefusal(p quota.Pool) {
 	owner := loss.Owner{Kind: loss.Pool, Name: p.String(), User: c.account().Holder.String()}
 	c.broker.Losses().Add(loss.Drop{Reason: loss.ShareRefused, Owner: owner, Count: 1}, time.Now())
 }
@@ -90,7 +75,7 @@ func (c *client) recordShareRefusal(p Pool) {
 // Holding lists how much of each pool a user holds on this node.
 type Holding struct {
 	replica.Holder
-	Held    [Pools]int64
+	Held    [quota.Pools]int64
 	fullest float64 // the largest fraction of any pool that the user holds
 }
 
@@ -100,7 +85,7 @@ func (b *Broker) Holdings() ([]Holding, error) {
 	list := make([]Holding, len(accounts))
 	err := b.config.State.Do(func(*replica.Machine) {
 		for i, a := range accounts {
-			list[i].Held[PoolQueuedBytes] = a.Queued()
+			list[i].Held[quota.PoolQueuedBytes] = a.Queued()
 		}
 	})
 	if err != nil {
@@ -109,7 +94,7 @@ func (b *Broker) Holdings() ([]Holding, error) {
 	for i, a := range accounts {
 		h := &list[i]
 		h.Holder = a.Holder
-		for p := range Pools {
+		for p := range quota.Pools {
 			h.Held[p] += a.Held[p].Load()
 			h.fullest = max(h.fullest, float64(h.Held[p])/float64(b.PoolSize(p)))
 		}
@@ -150,17 +135,18 @@ func (h *handshake) openQuota() error {
 		return &mqtt.Error{Code: mqtt.QuotaExceeded}
 	}
 	if c.program != nil {
-		c.account().Charge(PoolConnections, 1)
+		c.account().Charge(quota.PoolConnections, 1)
 		return nil
 	}
 	// A client that reconnects while its old connection is still open counts twice until its CONNECT is ordered. Such clients may use up to
 	// half of the connections that are reserved for other users.
-	limit := b.PoolSize(PoolConnections)
-	if c.account().Take(PoolConnections, 1) || b.conns.replacesOwn(c) && c.account().TakeBelow(PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
+	limit := b.PoolSize(quota.PoolConnections)
+	if c.account().Take(quota.PoolConnections, 1) ||
+		b.conns.replacesOwn(c) && c.account().TakeBelow(quota.PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
 		return nil
 	}
 	b.counters.crowdedUsers.Add(1)
-	c.recordShareRefusal(PoolConnections)
+	c.recordShareRefusal(quota.PoolConnections)
 	b.userQuotas.Leave(c.userQuota, c.id)
 	c.userQuota = nil
 	return &mqtt.Error{Code: mqtt.QuotaExceeded, Detail: "the user has used up its share of this node's connections"}
@@ -171,7 +157,7 @@ func (c *client) leaveQuota() {
 	c.ReleasePacket(0)
 	if c.userQuota != nil {
 		c.broker.conns.markEvictable(c, 0)
-		c.account().Charge(PoolConnections, -1)
+		c.account().Charge(quota.PoolConnections, -1)
 		c.broker.userQuotas.Leave(c.userQuota, c.id)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
@@ -21,7 +22,7 @@ var asEve, asBob = as("eve", "e"), as("bob", "b")
 func eveAndBob() broker.Config { return newTown("eve", "e", "bob", "b").config() }
 
 // holds returns what a user holds of a pool.
-func (k *kit) holds(user string, p broker.Pool) int64 {
+func (k *kit) holds(user string, p quota.Pool) int64 {
 	k.settle()
 	all, err := k.broker.Holdings()
 	if err != nil {
@@ -36,7 +37,7 @@ func (k *kit) holds(user string, p broker.Pool) int64 {
 }
 
 // expectRefusals checks that refusals of a pool were recorded for Eve, and none for anybody else.
-func (k *kit) expectRefusals(p broker.Pool) {
+func (k *kit) expectRefusals(p quota.Pool) {
 	k.t.Helper()
 	owners := k.broker.Losses().Snapshot()[loss.ShareRefused].Owners
 	if len(owners) != 1 || owners[0].Owner != (loss.Owner{Kind: loss.Pool, Name: p.String(), User: "eve"}) {
@@ -56,7 +57,7 @@ func TestAGreedyUserLeavesConnections(t *testing.T) {
 		p := k.dial("one more", mqtt.V5)
 		p.connect(asEve)
 		p.gets("CONNACK 97", "closed")
-		k.expectRefusals(broker.PoolConnections)
+		k.expectRefusals(quota.PoolConnections)
 		k.join("eve-0", mqtt.V5, asEve) // takes her own over
 		for range limit / 64 {
 			p = k.dial("deaf", mqtt.V5)
@@ -70,7 +71,7 @@ func TestAGreedyUserLeavesConnections(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		k.join("bob-2", mqtt.V5, asBob)
-		if eve, bob := k.holds("eve", broker.PoolConnections), k.holds("bob", broker.PoolConnections); eve != limit-limit/64 || bob != 2 {
+		if eve, bob := k.holds("eve", quota.PoolConnections), k.holds("bob", quota.PoolConnections); eve != limit-limit/64 || bob != 2 {
 			t.Errorf("Eve has %d connections, Bob %d", eve, bob)
 		}
 	})
@@ -138,14 +139,14 @@ func TestAGreedyUserLeavesSubscriptions(t *testing.T) {
 				}
 			}
 		}
-		if held := k.holds("eve", broker.PoolSubscriptionBytes); held > limit/8*7 || held < limit/8*7-1024 {
+		if held := k.holds("eve", quota.PoolSubscriptionBytes); held > limit/8*7 || held < limit/8*7-1024 {
 			t.Errorf("Eve holds %d bytes", held)
 		}
 		bob := k.join("bob", mqtt.V5, asBob)
 		for i := range 100 {
 			bob.subscribe(fmt.Sprint("bob/", i))
 		}
-		k.expectRefusals(broker.PoolSubscriptionBytes)
+		k.expectRefusals(quota.PoolSubscriptionBytes)
 		eves[0].hangUp()
 		eves[1].hangUp()
 		k.settle()
@@ -225,7 +226,7 @@ func TestAGreedyUserLeavesRoomInTheQueues(t *testing.T) {
 				for _, p := range k.peers[2:] {
 					p.hangUp()
 				}
-				if held, s := k.holds("eve", broker.PoolQueuedBytes), k.broker.Stats(); held != 0 || s.QueuedBytes != 0 {
+				if held, s := k.holds("eve", quota.PoolQueuedBytes), k.broker.Stats(); held != 0 || s.QueuedBytes != 0 {
 					t.Errorf("in the end Eve holds %d bytes of %d", held, s.QueuedBytes)
 				}
 			})
@@ -318,7 +319,7 @@ func TestAGreedyUserLeavesRoomForReceipts(t *testing.T) {
 		for i := range 100 {
 			k.join(fmt.Sprint("eve-", i), mqtt.V5, asEve).ask(1, mqtt.Subscription{Filter: receipt.Topics + "1"})
 		}
-		if held := k.holds("eve", broker.PoolReceipts); held != 28 {
+		if held := k.holds("eve", quota.PoolReceipts); held != 28 {
 			t.Errorf("%d of Eve's requests are served", held)
 		}
 		bob := k.join("bob", mqtt.V5, asBob)
@@ -332,6 +333,6 @@ func TestAGreedyUserLeavesRoomForReceipts(t *testing.T) {
 				t.Fatalf("%s got %q", eve.name, got)
 			}
 		}
-		k.expectRefusals(broker.PoolReceipts)
+		k.expectRefusals(quota.PoolReceipts)
 	})
 }

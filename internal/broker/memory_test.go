@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -37,7 +37,7 @@ func TestWhatTheBrokerCountsBoundsTheHeap(t *testing.T) {
 			for i := range 5000 {
 				add(subscriber, publisher, i)
 			}
-			counted, used := k.holds("eve", broker.PoolSubscriptionBytes)+k.broker.Stats().QueuedBytes, memory()-before
+			counted, used := k.holds("eve", quota.PoolSubscriptionBytes)+k.broker.Stats().QueuedBytes, memory()-before
 			if t.Logf("%s: %.2f bytes for each that is counted", name, float64(used)/float64(counted)); used > 2*counted {
 				t.Errorf("%s: %d bytes are counted, %d in use", name, counted, used)
 			}

@@ -57,7 +57,7 @@ func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok,
 		return true, false
 	}
 	own := a.Queued()
-	if !short && size > half-min(own, taken) && size > half/max(1, a.Held[PoolConnections].Load()) {
+	if !short && size > half-min(own, taken) && size > half/max(1, a.Held[quota.PoolConnections].Load()) {
 		return false, false
 	}
 	wants := ownCost(e)

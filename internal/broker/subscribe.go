@@ -3,6 +3,7 @@ package broker
 import (
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -163,8 +164,8 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 	if !known && len(c.routes.subscriptions) >= d.broker.limits.Load().MaxSubscriptions {
 		return false, false
 	}
-	if !known && !c.account().Take(PoolSubscriptionBytes, replica.SubscriptionCost(filter)) {
-		c.recordShareRefusal(PoolSubscriptionBytes)
+	if !known && !c.account().Take(quota.PoolSubscriptionBytes, replica.SubscriptionCost(filter)) {
+		c.recordShareRefusal(quota.PoolSubscriptionBytes)
 		return false, false
 	}
 	if c.routes.subscriptions == nil {
@@ -222,7 +223,7 @@ func (d *dispatcher) unsubscribe(q *request, p *mqtt.Unsubscribe, indexes []int)
 func (d *dispatcher) drop(c *client, filter string) {
 	d.trieFor(filter).Unsubscribe(filter, c)
 	delete(c.routes.subscriptions, filter)
-	c.account().Charge(PoolSubscriptionBytes, -replica.SubscriptionCost(filter))
+	c.account().Charge(quota.PoolSubscriptionBytes, -replica.SubscriptionCost(filter))
 }
 
 func (b *Broker) removeClient(c *client) {

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/history/receipt"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -126,9 +127,9 @@ const receiptWait = 20 * time.Second
 func (c *client) issueWithinShare(issuer *receipt.Issuer, q receipt.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, receiptWait)
 	defer cancel()
-	if !c.await(ctx, PoolReceipts, 1) {
+	if !c.await(ctx, quota.PoolReceipts, 1) {
 		return nil, receipt.ErrTimeout
 	}
-	defer c.account().Charge(PoolReceipts, -1)
+	defer c.account().Charge(quota.PoolReceipts, -1)
 	return issuer.Issue(c.ctx, q, c.permitReceipt)
 }

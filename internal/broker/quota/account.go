@@ -16,7 +16,7 @@ import (
 // Pool is a limited resource of one node. Package share decides how much of it each user may hold: the user's share.
 type Pool uint8
 
-// The pools (docs/reference/limits.md, "Shares of one node").
+// The pools. Each user may hold only a part of each, its share (docs/reference/limits.md, "Shares of one node").
 const (
 	PoolConnections Pool = iota
 	PoolSubscriptionBytes
