@@ -98,8 +98,10 @@ func TestEMQXTopicsOutliveTheirNode(t *testing.T) {
 	watcher.expectEvent(1, "doomed", "takenover")
 	watcher.expectEvent(0, "doomed", "")
 
-	if !doomed.granted("$exclusive/door") || !doomed.granted("$exclusive/door") || rival.granted("$exclusive/door") {
-		t.Fatal("the first client, and only that one, must get $exclusive/door")
+	for range 2 {
+		if !doomed.granted("$exclusive/door") || rival.granted("$exclusive/door") {
+			t.Fatal("the first client, and only that one, must get $exclusive/door")
+		}
 	}
 	if !doomed.granted("$queue/jobs/#") || !staying.granted("$queue/jobs/#") || !rival.granted("later/#") {
 		t.Fatal("a subscription is refused")
