@@ -51,10 +51,11 @@ func (s *Store) Commit(c Checkpoint) error {
 }
 
 func (s *Store) commit(c Checkpoint, changes []change) error {
+	write := s.log.WriteBase
 	if c.Begins {
-		s.log.dropOld = true
+		write = s.log.WriteFirstBase
 	}
-	if err := s.log.WriteBase(c.Segment, c.Base); err != nil {
+	if err := write(c.Segment, c.Base); err != nil {
 		return err
 	}
 	s.stepped("base written")

@@ -54,7 +54,7 @@ type segment struct {
 //
 // # Concurrency
 //
-// One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls SyncThrough, WriteBase and Trim.
+// One goroutine, the appender, calls Append and Rotate. Another, the checkpointer, calls SyncThrough, WriteBase, WriteFirstBase and Trim.
 // The method run, which syncs in the background, has its own goroutine. Call Replay and Old before all of these. Stats, ReadBase and the
 // methods of a Tail may be called from any goroutine.
 type Log struct {

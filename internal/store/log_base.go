@@ -15,8 +15,7 @@ const (
 	baseHeaderSize = 32 // magic, u32 version, u64 segment, u64 length, u32 checksum of these and the data
 )
 
-// WriteBase writes and syncs the base of a segment: the consensus snapshot of the checkpoint whose log begins with that segment. If
-// dropOld is set, the base marks the log before it as obsolete, so that OpenLog keeps none of it.
+// WriteBase writes and syncs the base of a segment: the consensus snapshot of the checkpoint whose log begins with that segment.
 func (l *Log) WriteBase(segment uint64, base []byte) error {
 	version := uint32(baseVersion)
 	if l.dropOld {
@@ -24,6 +23,12 @@ func (l *Log) WriteBase(segment uint64, base []byte) error {
 	}
 	head := baseHeader(version, segment, base)
 	return writeFile(l.cfg.FS, filepath.Join(l.cfg.Dir, baseName(segment)), head, base)
+}
+
+// WriteFirstBase writes the base of a checkpoint that makes the log before it obsolete. Neither Trim nor OpenLog keeps any of that log.
+func (l *Log) WriteFirstBase(segment uint64, base []byte) error {
+	l.dropOld = true
+	return l.WriteBase(segment, base)
 }
 
 func baseHeader(version uint32, segment uint64, base []byte) []byte {
@@ -41,7 +46,7 @@ func (l *Log) ReadBase(segment uint64) ([]byte, error) {
 	return base, err
 }
 
-// readBase reads and verifies a base, and reports whether it marks the log before it as obsolete.
+// readBase reads and verifies a base, and reports whether WriteFirstBase wrote it.
 func readBase(files FS, path string, segment uint64) (base []byte, first bool, err error) {
 	all, err := readFile(files, path)
 	if err != nil {

@@ -13,7 +13,7 @@ const maxKept = 1024
 
 // Trim is called after a checkpoint from which the log continues at the given segment, and removes older segments and bases. It keeps the
 // newest of those segments, up to KeepBytes, and all that an open reader (a Tail) needs. It keeps none if the checkpoint made the older log
-// obsolete (dropOld). It may run during Append.
+// obsolete (WriteFirstBase). It may run during Append.
 func (l *Log) Trim(segment uint64) error {
 	l.syncing <- struct{}{}
 	defer func() { <-l.syncing }()

@@ -79,7 +79,7 @@ var plantedBugs = []struct {
 	}}},
 	// A node moves to the next machine level when it promises it, not at the agreed index.
 	{"rises early", []substitution{{
-		"internal/replica/level.go", "func (m *Machine) rise(", "func (m *Machine) RiseNow(to uint64) { m.raise(to) }\n\nfunc (m *Machine) rise(",
+		"internal/replica/level.go", "func (r *Rise) apply(", "func (m *Machine) RiseNow(to uint64) { m.raise(to) }\n\nfunc (r *Rise) apply(",
 	}, {
 		"internal/node/levels_promise.go", "\tp.given, p.latest = at, w\n", "\tp.given, p.latest = at, w\n\tgo n.Do(func(m *replica.Machine) { m.RiseNow(next) })\n",
 	}, {
