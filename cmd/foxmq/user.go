@@ -67,7 +67,7 @@ users are skipped. A secret cannot be shown again later.`,
 	}
 	cmd.Flags().StringVarP(&path, "output-file", "O", "foxmq.d/users.toml", "`file` to write to")
 	cmd.Flags().StringVarP(&mode, "write-mode", "m", "append",
-		"`mode`: append to the file, or truncate it and so drop all other users")
+		"`mode`: append to the file, or truncate it and so drop all other users, unless it has access rules")
 	secrets.bind(cmd)
 	cmd.Flags().StringVar(&secrets.namesFile, "names-file", "", "`file` with a user name on each line, or - for standard input; each gets a generated secret")
 	return orCluster(cmd, secrets.onCluster(users.CheckNewName, addClusterUser), "output-file", "write-mode")

@@ -15,7 +15,8 @@ const (
 	baseHeaderSize = 32 // magic, u32 version, u64 segment, u64 length, u32 checksum of these and the data
 )
 
-// WriteBase writes and syncs the base of a segment: the consensus snapshot of the checkpoint whose log begins with that segment.
+// WriteBase writes and syncs the base of a segment: the consensus snapshot of the checkpoint whose log begins with that segment. If
+// dropOld is set, the base marks the log before it as obsolete.
 func (l *Log) WriteBase(segment uint64, base []byte) error {
 	version := uint32(baseVersion)
 	if l.dropOld {
@@ -46,7 +47,7 @@ func (l *Log) ReadBase(segment uint64) ([]byte, error) {
 	return base, err
 }
 
-// readBase reads and verifies a base, and reports whether WriteFirstBase wrote it.
+// readBase reads and verifies a base, and reports whether it marks the log before it as obsolete.
 func readBase(files FS, path string, segment uint64) (base []byte, first bool, err error) {
 	all, err := readFile(files, path)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 
 // accessRule is an [[access]] table of users.toml. A list that is left out matches every client.
 type accessRule struct {
-	Action   string   `toml:"action"`
+	Action   string   `toml:"action" spelling:"one"`
 	Networks []string `toml:"networks" spelling:"one"`
 	Users    []string `toml:"users" spelling:"one"`
 	Clients  []string `toml:"clients" spelling:"one"`

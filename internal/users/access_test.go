@@ -96,9 +96,22 @@ func TestBadAccessRulesNameTheLine(t *testing.T) {
 
 func TestASecondSpellingDropsNoRule(t *testing.T) {
 	const deny = "[[access]]\naction = 'deny'\nusers = ['bob']\n"
-	for _, more := range []string{"[[Access]]\naction = 'allow'\n", "Users = ['eve']\n"} {
+	for _, more := range []string{"[[Access]]\naction = 'allow'\n", "Users = ['eve']\n", "Action = 'allow'\n"} {
 		if _, err := parseAccounts("users.toml", []byte(deny+more)); err == nil || !strings.Contains(err.Error(), "other capitals") {
 			t.Errorf("%q: %v", more, err)
+		}
+	}
+}
+
+func TestADamagedFileKeepsItsAccessRules(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "users.toml")
+	_, hash := NewSecret()
+	for text, kept := range map[string]bool{"[[ Access ]]\r\naction = deny": true, "[users.access]\npassword-hash = oops": false} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := Replace(path, Credential{"a", hash}); (err != nil) != kept {
+			t.Errorf("replacing %q: %v", text, err)
 		}
 	}
 }

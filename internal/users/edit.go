@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -96,13 +97,16 @@ func readForAdd(path string, added ...Credential) ([]byte, error) {
 	return data, nil
 }
 
+// accessLine finds access rules in a file that does not parse.
+var accessLine = regexp.MustCompile(`(?im)^[\s\["']*access\b`)
+
 // Replace overwrites the file, so that it contains only the given users. It refuses to drop access rules, which would let clients in.
 func Replace(path string, added ...Credential) error {
 	data, err := readForEdit(path)
 	if err != nil {
 		return err
 	}
-	if old, err := parseAccounts(path, data); err == nil && len(old.access) > 0 {
+	if old, err := parseAccounts(path, data); err == nil && len(old.access) > 0 || err != nil && accessLine.Match(data) {
 		return fmt.Errorf("%s has access rules, which would be lost; drop users with foxmq user remove", path)
 	}
 	return replace(path, appendRecords(nil, added))

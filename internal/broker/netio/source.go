@@ -4,6 +4,9 @@
 // Only a few readers may handle packets at a time; such a reader "has a turn". A turn ends when the reader has to wait, or after a certain
 // amount of work if other readers want a turn. So TCP's flow control slows down clients that send more than can be handled, and a client
 // with few packets waits for one or two turns only. No mutex is held while a reader waits for its turn.
+//
+// On Linux, the reader of a silent plain socket ends, and the connection "rests" (rest.go). One goroutine, the waker, watches these sockets
+// until Arrivals.Close. When input arrives, Owner.Resume is called on a new goroutine, which becomes the reader.
 package netio
 
 import (
