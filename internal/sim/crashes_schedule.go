@@ -61,7 +61,8 @@ func (w *World) mayCrash() bool {
 			return false
 		}
 	}
-	return down < w.sc.Down
+	// Progress is only promised with a quorum, so one is spared in the second half of the time that a run has for its rounds.
+	return down < w.sc.Down && (w.now < startTime+loadTime/2 || down < faults(w.sc.Members))
 }
 
 // crashAndRestart ends the process, damages its disk as Crashes.Fate says, and restarts it after a while.
