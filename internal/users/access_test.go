@@ -101,12 +101,21 @@ func TestASecondSpellingDropsNoRule(t *testing.T) {
 			t.Errorf("%q: %v", more, err)
 		}
 	}
+	const secret = "[[permissions.bob.topic]]\nfilter = 'secret/#'\ndenied = ['subscribe']\n"
+	const other = "\nfilter = 'a'\nallowed = ['publish']\n"
+	for _, more := range []string{"[[permissions.bob.Topic]]" + other, "Denied = ['publish']\n", "Filter = 'a'\n"} {
+		if _, err := parsePermissions("permissions.toml", []byte(secret+more)); err == nil || !strings.Contains(err.Error(), "other capitals") {
+			t.Errorf("%q: %v", more, err)
+		}
+	}
 }
 
 func TestADamagedFileKeepsItsAccessRules(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.toml")
 	_, hash := NewSecret()
-	for text, kept := range map[string]bool{"[[ Access ]]\r\naction = deny": true, "[users.access]\npassword-hash = oops": false} {
+	for text, kept := range map[string]bool{
+		"[[ Access ]]\r\naction = deny": true, "\u00a0[[access]]\naction = 'deny'": true, "[users.access]\npassword-hash = oops": false,
+	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

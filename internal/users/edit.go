@@ -98,7 +98,7 @@ func readForAdd(path string, added ...Credential) ([]byte, error) {
 }
 
 // accessLine finds access rules in a file that does not parse.
-var accessLine = regexp.MustCompile(`(?im)^[\s\["']*access\b`)
+var accessLine = regexp.MustCompile(`(?im)^[^\w#]*access\b`)
 
 // Replace overwrites the file, so that it contains only the given users. It refuses to drop access rules, which would let clients in.
 func Replace(path string, added ...Credential) error {
@@ -107,7 +107,7 @@ func Replace(path string, added ...Credential) error {
 		return err
 	}
 	if old, err := parseAccounts(path, data); err == nil && len(old.access) > 0 || err != nil && accessLine.Match(data) {
-		return fmt.Errorf("%s has access rules, which would be lost; drop users with foxmq user remove", path)
+		return errors.Join(err, fmt.Errorf("%s has access rules, which would be lost; drop users with foxmq user remove", path))
 	}
 	return replace(path, appendRecords(nil, added))
 }

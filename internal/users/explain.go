@@ -3,6 +3,7 @@ package users
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
@@ -10,6 +11,10 @@ import (
 // Explain answers a question, and says why. The function name returns the description of a rule, given the rule's number in the list that
 // was passed to NewRules. Numbers begin at 1; 0 stands for the default.
 func (r *Rules) Explain(q *Question, name func(number int) string) (may bool, why string) {
+	if rest, ok := strings.CutPrefix(q.Topic, topic.DelayPrefix); ok && !q.Subscribe { // the broker asks about the topic behind the delay
+		q = new(*q)
+		_, q.Topic, _ = strings.Cut(rest, "/")
+	}
 	w := tracer{Rules: r}
 	v := q.Decide(&w)
 	switch {

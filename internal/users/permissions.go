@@ -12,18 +12,18 @@ import (
 
 // permissionsFile is the structure of permissions.toml.
 type permissionsFile struct {
-	Default     tomlfile.Located[string] `toml:"default"`
+	Default     tomlfile.Located[string] `toml:"default" spelling:"one"`
 	Permissions map[string]struct {
 		Superuser tomlfile.Located[bool] `toml:"superuser"`
-		Topic     []topicEntry           `toml:"topic"`
+		Topic     []topicEntry           `toml:"topic" spelling:"one"`
 	} `toml:"permissions"`
 }
 
 type topicEntry struct {
-	Filter  tomlfile.Located[string] `toml:"filter"`
+	Filter  tomlfile.Located[string] `toml:"filter" spelling:"one"`
 	Exact   bool                     `toml:"exact"`
 	Allowed []string                 `toml:"allowed"`
-	Denied  []string                 `toml:"denied"`
+	Denied  []string                 `toml:"denied" spelling:"one"`
 	QoS     []int                    `toml:"qos"`
 	Retain  *bool                    `toml:"retain"`
 }

@@ -2,6 +2,7 @@ package users
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -193,4 +194,16 @@ func FuzzPermissions(f *testing.F) {
 			readsAll(p, names{user: user}, filter)
 		}
 	})
+}
+
+func TestADelayIsExplainedByTheTopicBehindIt(t *testing.T) {
+	p, err := parsePermissions("permissions.toml", []byte("[[permissions.bob.topic]]\nfilter = 'secret'\ndenied = ['publish']\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{"$foxmq/delay/5/open": true, "$foxmq/delay/5/secret": false, "$foxmq/delay/5/$foxmq/x": false} {
+		if may, why := p.of("bob").Explain(&Question{User: "bob", Topic: name}, strconv.Itoa); may != want {
+			t.Errorf("%s: %t, because of %s", name, may, why)
+		}
+	}
 }

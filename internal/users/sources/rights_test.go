@@ -60,6 +60,7 @@ func TestEntriesAsEMQXTakesThem(t *testing.T) {
 		`"topic": "a", "zone": "other"`:                        "",
 		`"topic": "a", "clientid_re": "(?!x)"`:                 "error",
 		`"topic": "a", "clientid_re": ""`:                      "error",
+		`"topic": "a", "ipaddr": "::ffff:192.0.2.0/120"`:       "error",
 		`"topic": "a", "ipaddr": "here"`:                       "error",
 		`"topic": "a", "listener": "tcp:default"`:              "error",
 		`"topic": "a", "qos": ""`:                              "error",

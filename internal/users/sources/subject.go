@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -111,10 +111,7 @@ func (c *conditions) metBy(s *subject) (bool, error) {
 	if c.Network == nil {
 		return met, nil
 	}
-	network, err := netip.ParsePrefix(*c.Network)
-	if address, notOne := netip.ParseAddr(*c.Network); notOne == nil {
-		network, err = address.Unmap().Prefix(address.Unmap().BitLen())
-	}
+	network, err := config.ParseNetwork(*c.Network)
 	if err != nil {
 		return false, errors.New("ipaddr is neither an address nor a network such as 10.0.0.0/8")
 	}

@@ -46,7 +46,7 @@ type Common struct {
 	Type        string `toml:"type"`
 	Name        string `toml:"name"`         // shown in the log, the status and metrics; default: the type
 	Default     string `toml:"default"`      // applies if no rule matches: "deny" (the default) or "allow"
-	Cache       Time   `toml:"cache"`        // how long an answer is reused for an identical login
+	Cache       *Time  `toml:"cache"`        // how long an answer is reused for an identical login
 	Timeout     Time   `toml:"timeout"`      // how long to wait for an answer
 	MaxRequests int    `toml:"max-requests"` // concurrent requests
 }
@@ -108,12 +108,13 @@ func split(file string, data []byte) (all []*table, others map[string]any, err e
 	lines := bytes.SplitAfter(data, []byte{'\n'})
 	copied := 0 // how many lines the data of the current table has so far
 	for _, e := range tomlfile.Expressions(data) {
-		if e.Path[0] != config.SourcesKey {
+		if !strings.EqualFold(strings.TrimSuffix(e.Path[0], "s"), config.SourcesKey) {
 			continue
 		}
-		if len(e.Path) == 1 && bytes.HasPrefix(bytes.TrimSpace(lines[e.First-1]), []byte("[[")) {
+		misspelled := e.Path[0] != config.SourcesKey // to pass over it would drop the source, and its rules
+		if !misspelled && len(e.Path) == 1 && bytes.HasPrefix(bytes.TrimSpace(lines[e.First-1]), []byte("[[")) {
 			all, copied = append(all, &table{file: file}), 0
-		} else if len(e.Path) == 1 || len(all) == 0 {
+		} else if misspelled || len(e.Path) == 1 || len(all) == 0 {
 			return nil, nil, &tomlfile.Error{File: file, Line: e.First, Err: errors.New("write [[source]] above the settings of each source")}
 		}
 		t := all[len(all)-1]
@@ -140,17 +141,11 @@ func (t *table) build() (*managed, error) {
 	if !ok {
 		return nil, t.fail("type", "want one of %s", strings.Join(slices.Sorted(maps.Keys(types)), ", "))
 	}
-	source, err := kind.open(t)
-	if err != nil {
-		return nil, err
-	}
-	if err := tomlfile.DecodeKnown(t.file, t.data, &doc); err != nil { // cannot fail: open has read the same keys
+	if err := tomlfile.DecodeKnown(t.file, t.data, &doc); err != nil {
 		return nil, err
 	}
 	c := doc.Source[0]
-	if _, set := given.Source[0]["cache"]; !set {
-		c.Cache = Time(kind.cache)
-	}
+	c.Cache = cmp.Or(c.Cache, new(Time(kind.cache)))
 	c.Name = cmp.Or(c.Name, name)
 	c.Default = cmp.Or(c.Default, "deny")
 	c.Timeout = cmp.Or(c.Timeout, Time(defaultTimeout))
@@ -165,9 +160,13 @@ func (t *table) build() (*managed, error) {
 	case name == ofCluster: // no limits: there is no server to protect, and slow password checks must not block other logins
 		c.Timeout, c.MaxRequests = Time(math.MaxInt64), math.MaxInt32
 	}
+	source, err := kind.open(t) // last, since it passes the common settings to libraries that do not check them
+	if err != nil {
+		return nil, err
+	}
 	return &managed{
 		name: c.Name, kind: name, source: source, allow: c.Default == "allow", timeout: time.Duration(c.Timeout),
-		requests: fair.NewSemaphore(int64(c.MaxRequests), 1), cache: newCache(time.Duration(c.Cache)), log: t.log,
+		requests: fair.NewSemaphore(int64(c.MaxRequests), 1), cache: newCache(time.Duration(*c.Cache)), log: t.log,
 		origin: t.origin.String(),
 	}, nil
 }
