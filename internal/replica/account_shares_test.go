@@ -3,7 +3,6 @@ package replica_test
 import (
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -560,21 +559,52 @@ func TestABroadcastShrinksWhenItIsAcknowledged(t *testing.T) {
 		m.do(&replica.Connect{Connection: c, ClientID: fmt.Sprint(c), User: fmt.Sprint(c), Expiry: 10})
 		m.do(&replica.Subscribe{Connection: c, Subscriptions: []replica.Subscription{{Filter: "t", QoS: 1}}})
 	}
-	heap := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
-	before := heap()
+	before := int64(heap())
 	for number := range uint64(messages) {
 		m.do(&replica.Publish{Connection: 1, Message: *letter("t", 1000, false)})
 		for c := uint64(1); c < users; c++ {
 			m.do(&replica.Ack{Connection: c, Done: []uint64{number}})
 		}
 	}
-	if grown := heap() - before; grown > 3*int64(m.Counts().QueuedBytes) {
+	if grown := int64(heap()) - before; grown > 3*int64(m.Counts().QueuedBytes) {
 		t.Errorf("%d bytes of memory for %d that are counted", grown, m.Counts().QueuedBytes)
+	}
+}
+
+func TestAStoredMessageDoesNotKeepItsConditionsInMemory(t *testing.T) {
+	const messages, length = 100, 60_000
+	for _, conditions := range []int{1, replica.MaxConditions} { // with many, the command comes in pieces
+		m := newBencher()
+		m.Raise(level.Shares)
+		m.do(&replica.Connect{Connection: 1, ClientID: "c"})
+		in := &replica.Instructions{If: slices.Repeat([]replica.Condition{{Topic: strings.Repeat("x", length)}}, conditions)}
+		before := int64(heap())
+		for i := range messages {
+			p := &replica.Publish{Connection: 1, Message: *letter(fmt.Sprint(i), 1, true), Instructions: in}
+			if conditions == 1 {
+				m.do(p)
+				continue
+			}
+			whole, number := p.Append(nil), 0
+			for data := range slices.Chunk(whole, replica.PieceSize) {
+				m.do(&replica.Piece{Total: len(whole), Number: number, Data: data})
+				number++
+			}
+		}
+		if grown := int64(heap()) - before; m.Counts().Retained != messages || grown > messages*length/2 {
+			t.Errorf("with %d conditions, %d retained messages take %d bytes", conditions, m.Counts().Retained, grown)
+		}
+	}
+}
+
+func TestACertificateWithoutRoomDeletesTheEarlierOne(t *testing.T) {
+	w := newTown(t, level.Shares, func(l *replica.Limits) { l.RetainedBytes = 10_000 })
+	w.do(&replica.Connect{Connection: 99, ClientID: "edge"})
+	for _, birth := range []struct{ size, retained int }{{10, 1}, {20, 1}, {20_000, 0}} {
+		w.do(&replica.Publish{Connection: 99, Message: *letter("spBv1.0/g/NBIRTH/e", birth.size, false), Instructions: &replica.Instructions{Certify: true}})
+		if got := w.Counts().Retained; got != birth.retained {
+			t.Errorf("after a birth of %d bytes, %d certificates are retained", birth.size, got)
+		}
 	}
 }
 

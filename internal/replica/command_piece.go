@@ -75,6 +75,9 @@ func (p *Piece) apply(m *Machine, res *Result) Outcome {
 	if !ok || d.Err != nil {
 		return Invalid
 	}
+	if publish.Message.size() < p.Total/2 { // it would keep the whole command in memory, but count only as much as its own size
+		publish.Message.Detach()
+	}
 	return m.execute(publish, res)
 }
 

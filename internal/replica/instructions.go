@@ -76,13 +76,14 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 		return Full
 	}
 	answer := Answer{Position: m.position(), Time: m.time}
+	msg := new(p.Message) // a stored pointer into p would keep the conditions in memory, where no limit counts them
 	var outcome Outcome
 	if in.Timer == nil {
-		if outcome = m.publishMessage(s, &p.Message, res); outcome == Applied && in.Certify {
-			m.certify(s, &p.Message, res)
+		if outcome = m.publishMessage(s, msg, res); outcome == Applied && in.Certify {
+			m.certify(s, msg, res)
 		}
 	} else {
-		outcome, res.Timer = m.followTimer(s, in.Timer, &p.Message)
+		outcome, res.Timer = m.followTimer(s, in.Timer, msg)
 	}
 	if outcome != Applied {
 		return outcome
@@ -95,12 +96,15 @@ func (m *Machine) follow(s *session, p *Publish, res *Result) Outcome {
 
 // certify publishes the retained copy of a birth message.
 func (m *Machine) certify(s *session, birth *Message, res *Result) {
-	if birth.Direct || !topic.IsBirth(birth.Topic) {
+	if !topic.IsBirth(birth.Topic) {
 		return
 	}
 	certificate := *birth
 	certificate.Topic, certificate.Retain = topic.CertificatePrefix+birth.Topic, true
 	m.publishUnattended(s, certificate.Keep(), false, res)
+	if old, _ := m.retained.topics.Get(certificate.Topic); old != nil && old.Index != m.index {
+		m.retained.remove(old) // the new one found no room, and hosts must not take the old one for current
+	}
 }
 
 // The flags of the encoding of Instructions.

@@ -240,3 +240,14 @@ func TestIDsAndSendersSurviveARestoreIntoANewCluster(t *testing.T) {
 		return true
 	})
 }
+
+func TestALateMessageOfAnAnonymousClientNamesItsSender(t *testing.T) {
+	m := newBencher()
+	m.Raise(level.Shares)
+	m.do(&replica.Connect{Connection: 1, ClientID: "c"})
+	m.do(&replica.Connect{Connection: 2, ClientID: "c"})
+	m.do(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "late"}})
+	if e := m.res.Effects; len(e) != 1 || e[0].Message.Sender.UserUnknown {
+		t.Errorf("%v, with the effects %+v", m.res.Outcome, e)
+	}
+}

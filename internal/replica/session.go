@@ -224,5 +224,5 @@ func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome 
 		m.forgetOvertaken(s)
 		return Stale
 	}
-	return m.publish(&session{client: s.client, user: s.user, account: s.account, conn: s.overtaken}, p, res)
+	return m.publish(&session{client: s.client, user: s.user, anonymous: s.anonymous, account: s.account, conn: s.overtaken}, p, res)
 }
