@@ -91,26 +91,3 @@ func BenchmarkBroadcastLatency(b *testing.B) {
 	b.ReportMetric(float64(delays[len(delays)/2].Microseconds()), "p50-µs")
 	b.ReportMetric(float64(delays[len(delays)*99/100].Microseconds()), "p99-µs")
 }
-
-// BenchmarkBroadcastEncoding shows what sharing the encoding of a message sent to 3 peers saves.
-func BenchmarkBroadcastEncoding(b *testing.B) {
-	members, sockets := newMembers(b, 1)
-	sockets[0].Close()
-	e := newEvent(b, newBook(members), 64<<10)
-	for _, shared := range []bool{true, false} {
-		name := map[bool]string{true: "shared", false: "apart"}[shared]
-		b.Run(name, func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				m := &event.Message{Events: []*event.Event{e}}
-				o := newOutgoing(m, 0)
-				for range 3 {
-					if !shared {
-						o = newOutgoing(m, 0)
-					}
-					o.encoded()
-				}
-			}
-		})
-	}
-}

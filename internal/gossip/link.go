@@ -26,7 +26,7 @@ type link struct {
 	stream *quic.Stream
 	since  time.Time
 
-	protocol   int    // version of foxmq-gossip: 2 or 3
+	protocol   int    // version of foxmq-gossip
 	instance   uint64 // identifies the peer's process
 	generation uint64 // the dialler's connection counter, from its hello
 	dialler    int    // 0 if this node dialled; else peer.rank, which is negative if the peer sorts before this node

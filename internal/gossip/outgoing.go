@@ -9,14 +9,12 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// outgoing is a message to one or more peers. It is encoded once, by whichever sender needs it first.
+// outgoing is a message on its way to a peer.
 type outgoing struct {
 	message *event.Message
 	epoch   uint64
-	size    int // upper bound of the frame's length
-
-	once  sync.Once
-	frame []byte // the encoded message; set within once.Do
+	size    int    // upper bound of the frame's length
+	frame   []byte // the encoded message; nil until it is needed
 }
 
 func newOutgoing(m *event.Message, epoch uint64) *outgoing {
@@ -25,9 +23,9 @@ func newOutgoing(m *event.Message, epoch uint64) *outgoing {
 
 // encoded returns the message's frame, which must not be modified.
 func (o *outgoing) encoded() []byte {
-	o.once.Do(func() {
+	if o.frame == nil {
 		o.frame = endFrame(o.message.Append(appendEpoch(beginFrame(make([]byte, 0, o.size)), o.epoch)))
-	})
+	}
 	return o.frame
 }
 

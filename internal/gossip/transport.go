@@ -77,9 +77,6 @@ type Transport struct {
 	quic      *quic.Transport // set by Run
 	repeaters sync.Map        // the *repeater of each link, by the peer's netip.AddrPort
 
-	mu   sync.Mutex
-	last *outgoing // the message of the last Send; guarded by mu
-
 	serving chan struct{} // a token for each request being served, except each peer's first
 	pacer   pacer         // limits the rate of all answers together
 }
@@ -218,25 +215,14 @@ func (t *Transport) quicConfig(streams int64) *quic.Config {
 	}
 }
 
-// Send queues a message for a peer without blocking. The message must not be changed any more; one sent to several peers in a row is
-// encoded once. Send returns false if the message is lost, because the peer is not connected or its queue overflowed and was
-// dropped.
+// Send queues a message for a peer without blocking. The message must not be changed any more. Send returns false if the message is lost,
+// because the peer is not connected or its queue overflowed and was dropped.
 //
 // A small message is written at once if the queue is empty; otherwise the goroutine peer.send writes it. At the other end, peer.receive
 // passes it to the Handler. Both are in messages.go.
 func (v *View) Send(to int, m *event.Message) bool {
 	p := v.peer(to)
-	return p != nil && p.push(v.t.outgoing(m, v.roster.Epoch))
-}
-
-// outgoing wraps a message for the queues. Consecutive calls with the same message share one wrapper, and so one encoding.
-func (t *Transport) outgoing(m *event.Message, epoch uint64) *outgoing {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.last == nil || t.last.message != m {
-		t.last = newOutgoing(m, epoch)
-	}
-	return t.last
+	return p != nil && p.push(newOutgoing(m, v.roster.Epoch))
 }
 
 // ErrSocket is wrapped by the error of a socket that cannot be opened.

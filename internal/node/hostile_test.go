@@ -2,8 +2,10 @@ package node_test
 
 import (
 	"crypto/ecdsa"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"math/big"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -238,6 +240,8 @@ func TestFloodIsReadSlowly(t *testing.T) {
 				return m
 			}
 		}, time.Second},
+		"of signatures of one event":   {40, resignedFlood(false), time.Second},
+		"of signatures of one outline": {40, resignedFlood(true), time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -303,4 +307,29 @@ func TestFloodOfRefusedEventsIsReadSlowly(t *testing.T) {
 		}
 		p.expectOrder()
 	})
+}
+
+// resignedFlood makes messages in which one event has ever new, valid signatures.
+func resignedFlood(outlines bool) func(*puppet) func() *event.Message {
+	return func(p *puppet) func() *event.Message {
+		e := p.event(event.Event{Seq: 1, BirthRound: 1})
+		id, order := e.ID(), p.key.Params().N
+		return func() *event.Message {
+			m := &event.Message{Outlines: outlines}
+			for range 200 {
+				r, s, err := ecdsa.Sign(rand.Reader, p.key, id[:])
+				if err != nil {
+					p.t.Fatal(err)
+				}
+				if other := new(big.Int).Sub(order, s); other.Cmp(s) < 0 {
+					s = other
+				}
+				again := *e
+				r.FillBytes(again.Signature[:32])
+				s.FillBytes(again.Signature[32:])
+				m.Events = append(m.Events, &again)
+			}
+			return m
+		}
+	}
 }

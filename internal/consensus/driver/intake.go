@@ -47,6 +47,7 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 		d.echoLate(e)
 		d.expire(id)
 	default:
+		d.novel++
 		d.enqueue(arrival{e, from})
 	}
 	d.insertArrivals()

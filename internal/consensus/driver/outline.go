@@ -44,6 +44,7 @@ func (d *Driver) receiveOutline(from int, e *event.Event) {
 		d.dropped++
 	}
 	if d.fillInOutlines(); !d.has(e.ID()) {
+		d.novel++
 		d.want(e.ID(), from, true)
 	}
 }
