@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // Client publishes and subscribes for the program that embeds the server. It needs no login and no socket, and has all permissions. It
@@ -230,6 +231,9 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if m.ResponseTopic == "" {
 		return errors.New("foxmq: the message asks for no reply")
+	}
+	if topic.IsForm(m.ResponseTopic) { // the requester would bid, or set a timer, with this program's rights
+		return fmt.Errorf("foxmq: %.100s is not a topic for replies", m.ResponseTopic)
 	}
 	reply.Topic, reply.CorrelationData = m.ResponseTopic, m.CorrelationData
 	_, err := m.client.Publish(ctx, reply)

@@ -9,6 +9,7 @@ import (
 	"net"
 	"reflect"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -406,6 +407,14 @@ func TestRequest(t *testing.T) {
 	c.mustPublish(t, "plain", "")
 	if err := got.next(t).Reply(kit.Context(t), foxmq.Message{}); err == nil {
 		t.Error("a reply to what asks for none")
+	}
+	for _, to := range []string{"$foxmq/first/task", "$foxmq/delay/9/x"} {
+		if _, err := c.Publish(kit.Context(t), foxmq.Message{Topic: "plain", ResponseTopic: to}); err != nil {
+			t.Fatal(err)
+		}
+		if err := got.next(t).Reply(kit.Context(t), foxmq.Message{Payload: []byte("x")}); err == nil || !strings.Contains(err.Error(), "for replies") {
+			t.Errorf("a reply on %s: %v", to, err)
+		}
 	}
 }
 

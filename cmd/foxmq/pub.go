@@ -53,7 +53,7 @@ type publicationSettings struct {
 	Null        bool          `flag:"null-message" short:"n" help:"publish an empty message; with --retain, this deletes the topic's retained message"`
 	QoS         int           `flag:"qos" short:"q" from:"0" to:"2" help:"quality of service"`
 	Retain      bool          `flag:"retain" short:"r" help:"have the server keep the message for later subscribers"`
-	Repeat      int           `flag:"repeat" default:"1" from:"1" to:"1000000000" help:"how many times to publish the message"`
+	Repeat      int           `flag:"repeat" default:"1" from:"1" to:"1000000000" help:"how many times to publish the message; no effect with --stdin-line"`
 	RepeatDelay time.Duration `flag:"repeat-delay" from:"0" to:"3650d" help:"pause between the repetitions"`
 	Rate        bool          `flag:"rate" help:"print the publishing rate"`
 	Order       bool          `flag:"order" help:"print each message's position and time in the cluster's order; needs QoS 1 or 2"`

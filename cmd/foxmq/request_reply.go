@@ -91,8 +91,8 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 			return err
 		}
 		p, _ := mqtt.ParseForward(m.Forward)
-		if p.ResponseTopic == "" {
-			continue // the sender expects no reply
+		if p.ResponseTopic == "" || topic.IsForm(p.ResponseTopic) {
+			continue // the sender expects no reply, or would bid or set a timer with this user's rights
 		}
 		reply := m.Payload
 		if len(args) == 2 {

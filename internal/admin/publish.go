@@ -77,7 +77,7 @@ func (s *Server) publishRoutes() []route {
 	return routesIf(s.cfg.Dial != nil,
 		operation("POST /v1/publish", tokens.Publisher, "Publish a message, and answer when it is ordered", s.publish),
 		operation("POST /v1/publish/bulk", tokens.Publisher,
-			"Publish up to 10,000 messages in the order of the list; if one is malformed, none is published", s.publishBulk),
+			"Publish up to 10,000 messages in the order of the list; if one is malformed, except in a condition, none is published", s.publishBulk),
 	)
 }
 

@@ -28,7 +28,13 @@ func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { retur
 // decide checks a permission of the client, with the same function that `foxmq user may` uses.
 func (c *client) decide(q users.Question) users.Verdict {
 	q.User, q.Client, q.Program = c.user, c.id, c.program != nil
-	return q.Decide(c.rights)
+	v := q.Decide(c.rights)
+	if v.May && c.broker.config.Sparkplug { // whatever concerns a certificate needs the same right to its birth
+		if q.Topic = topic.Births(q.Topic); q.Topic != "" {
+			v.May = q.Decide(c.rights).May
+		}
+	}
+	return v
 }
 
 // mayPublish reports whether the client may publish a message. The argument empty is true if the message has no payload.
@@ -152,13 +158,9 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 
 // mayReceiveOriginal checks messages that a bridge failed to pass on, and published under replica.RefusedPrefix instead. A client gets such
 // a message only if it may read the original topic. No client gets one that is being sent back to its bridge (replica.ResendPrefix).
-// The copy of a Sparkplug birth needs the right to the original too.
 func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
-	if c.broker.config.Sparkplug && strings.HasPrefix(name, topic.CertificatePrefix) {
-		return c.rights.MayReceive(c.user, c.id, name[len(topic.CertificatePrefix):])
-	}
 	if !strings.HasPrefix(name, topic.ProgramPrefix) {
-		return true
+		return c.mayReceiveBirth(name)
 	}
 	if topic.IsNotice(name) { // a client's message from before the topic was reserved; the broker's own notices skip this check
 		return !c.broker.hasShares()
@@ -168,8 +170,14 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 	}
 	for key, original := range mqtt.UserProperties(properties).All() { // the first match was added by the bridge, not the publisher
 		if key == replica.RefusedFrom {
-			return c.rights.MayReceive(c.user, c.id, original)
+			return c.rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original)
 		}
 	}
 	return true
+}
+
+// mayReceiveBirth returns false for a Sparkplug certificate whose birth the client may not read.
+func (c *client) mayReceiveBirth(name string) bool {
+	birth, ok := strings.CutPrefix(name, topic.CertificatePrefix)
+	return !ok || !c.broker.config.Sparkplug || c.rights.MayReceive(c.user, c.id, birth)
 }

@@ -49,7 +49,7 @@ type Broker struct {
 	observers atomic.Int64 // the number of goroutines that pass events to observing hooks, not counting those stuck in a hook
 	dispatcher
 
-	clients sync.WaitGroup // the goroutines that read from the clients' connections
+	clients sync.WaitGroup // the open connections of clients
 	conns   connTable
 }
 
@@ -100,12 +100,6 @@ func (b *Broker) Run(ctx context.Context, listeners ...net.Listener) error {
 		group.Go(func() error { return b.accept(ctx, l) })
 	}
 	group.Go(func() error { b.runSystemTopics(ctx); return nil })
-	if b.config.EMQXTopics {
-		group.Go(func() error {
-			_ = b.config.State.Do(func(m *replica.Machine) { b.machine = m }) // fails only if the node has stopped
-			return nil
-		})
-	}
 	group.Go(func() error { b.followUsers(ctx); return nil })
 	group.Go(func() error { b.keepProving(ctx); return nil })
 	group.Go(func() error {
@@ -142,7 +136,7 @@ func (b *Broker) accept(ctx context.Context, l net.Listener) error {
 	}
 }
 
-// Handle serves one connection in a goroutine of its own; Run waits for it. If the broker is full or stopping, or the
+// Handle serves one connection in the background; Run waits for its end. If the broker is full or stopping, or the
 // address is banned, it closes the connection at once.
 func (b *Broker) Handle(conn net.Conn) {
 	c := newClient(b, conn)

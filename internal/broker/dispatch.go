@@ -22,7 +22,7 @@ type dispatcher struct {
 	leaving  map[string]chan struct{} // by client id: closed when that client's connection to another node ends
 	progress progressClients
 	clock    streamClock
-	machine  *replica.Machine // for publishEvents; nil without Config.EMQXTopics
+	machine  *replica.Machine // for publishEvents
 
 	now      int64                       // when the current batch of results arrived, as a value of Broker.elapsed
 	serial   uint64                      // counts the messages that were matched; identifies the current one
@@ -98,7 +98,7 @@ func (d *dispatcher) Applied(results []replica.Result) {
 		if d.watches.Len() > 0 {
 			d.tellWatchers(r)
 		}
-		if d.machine != nil {
+		if d.broker.config.EMQXTopics {
 			d.publishEvents(r)
 		}
 		if d.work >= wakeEvery {
@@ -342,4 +342,5 @@ func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Bans(d.broker.bans.Put)
 	m.Entries(func(e *replica.KeyValue) { d.broker.config.Entries(e) })
+	d.machine = m
 }

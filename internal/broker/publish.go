@@ -175,9 +175,16 @@ func (u *publisher) deny(token replica.Token, code mqtt.ReasonCode) error {
 	return nil
 }
 
-// refuse refuses an invalid publish. At QoS 0, and always in MQTT 3, that is only possible by closing the connection.
+// getsAnswer reports whether a publish is answered: by an acknowledgement, by a result message, or by a call to an embedding program.
+func getsAnswer(token replica.Token) bool {
+	in := instructedBy(token)
+	_, p := trackedBy(token)
+	return token.Kind > 0 || p != nil || in != nil && in.reply
+}
+
+// refuse refuses an invalid publish. Without an answer, and always in MQTT 3, that is only possible by closing the connection.
 func (u *publisher) refuse(token replica.Token, code mqtt.ReasonCode) error {
-	if in := instructedBy(token); token.Kind == 0 && (in == nil || !in.reply) || u.client.version != mqtt.V5 {
+	if !getsAnswer(token) || u.client.version != mqtt.V5 {
 		return benignError{&mqtt.Error{Code: code}}
 	}
 	u.client.outbox.answer(token, u.notOrdered(token, code))
@@ -216,7 +223,9 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 		u.publish.Instructions.Certify = true
 	}
 	if admit := c.broker.config.Admit; admit != nil {
-		if code, order := admit(&u.publish.Message); !order {
+		// A watchdog must be able to postpone or cancel its timer while a bridge is full, or the alarm would fire.
+		named := instructed != nil && instructed.Timer != nil && instructed.Timer.Name != ""
+		if code, order := admit(&u.publish.Message); !order && (!named || code != mqtt.QuotaExceeded) {
 			return u.answerUnadmitted(token, code)
 		}
 	}

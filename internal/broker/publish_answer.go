@@ -144,7 +144,7 @@ func (u *publisher) refuseInstructed(token replica.Token, code mqtt.ReasonCode) 
 		c.broker.counters.deniedPublishes.Add(1)
 		return u.deny(token, code)
 	}
-	if token.Kind == 0 && !in.reply {
+	if !getsAnswer(token) {
 		c.closeExplained(code, in.verdict.explanation())
 	}
 	return u.refuse(token, code)

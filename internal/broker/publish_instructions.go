@@ -239,11 +239,13 @@ func instructedBy(token replica.Token) *instructed {
 
 // readWill takes the instructions out of the client's will.
 func (h *handshake) readWill(m *replica.Message) (*instructed, error) {
+	delayed, _ := strings.CutPrefix(m.Topic, emqxDelayed)
 	m.Topic = h.client.fromEMQXTopic(m.Topic)
+	atTime := !strings.HasSuffix(m.Topic, delayed) // a Unix time has become a delay, but a will's delay begins only when it is due
 	in, err := h.client.readInstructions(m)
 	if in != nil && (in.Once != "" || in.reply) {
 		err = errWill
-	} else if in != nil && in.delayedBy == replica.AtProperty {
+	} else if in != nil && (atTime || in.delayedBy == replica.AtProperty) {
 		err = errWillAt
 	}
 	if err != nil {

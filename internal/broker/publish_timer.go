@@ -25,7 +25,7 @@ var (
 	errNoDelay      = errors.New("foxmq-timer needs foxmq-delay, foxmq-at or $foxmq/delay/")
 	errCancelDelay  = errors.New("foxmq-cancel cannot have a delay; foxmq-timer replaces a timer")
 	errFirstDelayed = errors.New("$foxmq/first/ cannot set or cancel a timer: nothing is retained at once, so every publisher would win")
-	errWillAt       = errors.New("a will cannot have foxmq-at; use foxmq-delay")
+	errWillAt       = errors.New("a will cannot have foxmq-at or another fixed time; use a delay")
 )
 
 // readDelayTopic takes the delay out of a topic $foxmq/delay/SECONDS/TOPIC, and leaves TOPIC as the message's topic.

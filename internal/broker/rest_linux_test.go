@@ -9,17 +9,26 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/broker/netio"
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	testkit "github.com/foxmq/foxmq/test/kit"
 )
 
 // listenRestingSoon runs a broker whose connections rest after a quarter of a second.
-func listenRestingSoon(t *testing.T) (address string, stop func()) {
+func listenRestingSoon(t *testing.T, guards ...*iplimit.Guard) (address string, stop func()) {
 	t.Helper()
 	usual := netio.RestAfter
 	netio.RestAfter = time.Millisecond
 	t.Cleanup(func() { netio.RestAfter = usual })
-	return listen(t, broker.Config{})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address = l.Addr().String()
+	for _, g := range guards {
+		l = g.Listen(l, nil)
+	}
+	return address, serveOn(t, newFakeStream(), broker.Config{}, l)
 }
 
 // awaitRest waits until no goroutine reads a client.
@@ -47,6 +56,14 @@ func TestARestingClientIsServed(t *testing.T) {
 	awaitRest(t)
 	talker.Close()
 	listener.Expect(`PUBLISH will ""`)
+}
+
+func TestACountedConnectionRests(t *testing.T) {
+	address, stop := listenRestingSoon(t, iplimit.New(iplimit.Config{MaxConnections: 9}))
+	defer stop()
+	c := testkit.Connect(t, address, mqtt.Connect{CleanStart: true})
+	awaitRest(t)
+	c.Expect("PINGRESP", &mqtt.Pingreq{})
 }
 
 func TestARestingClientIsDisconnected(t *testing.T) {

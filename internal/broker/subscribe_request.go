@@ -108,15 +108,12 @@ func (c *client) perform(q *request, w requestSteps) error {
 		return nil
 	}
 	c.source.Pause()
-	if q.snapshots != nil {
+	if q.snapshots != nil || c.publisher.snapshots.Load() > 0 { // requests take effect in the order of their packets
 		err := c.orderLocal(q, w)
 		c.submitReplicated(q, w)
 		return err
 	}
 	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
-		if err := c.awaitSnapshots(0); err != nil { // requests take effect in the order of their packets
-			return err
-		}
 		err := c.broker.config.State.Do(func(m *replica.Machine) {
 			w.local(left[0], m.Index())
 			c.broker.localDone(q, len(left) == 1)

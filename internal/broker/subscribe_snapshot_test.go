@@ -53,6 +53,8 @@ func TestAnUnsubscribeDoesNotOvertakeASnapshot(t *testing.T) {
 		reader.snapshot(0, "a")
 		reader.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"a"}})
 		reader.gets()
+		reader.send(&mqtt.Pingreq{})
+		reader.gets("PINGRESP")
 		k.stream.resume()
 		reader.take()
 		pub.retain("a", "1")

@@ -33,23 +33,31 @@ func (l losing) Read(p []byte) (int, error) {
 // A conditional message whose acknowledgement is lost is sent again, and must not be reported as having lost against itself.
 func TestAResentConditionIsNoConflict(t *testing.T) {
 	n := lone.StartRisen(t)
-	for once, want := range map[string]error{"": client.ErrUncertain, "id": nil} {
-		link, lost := overTCP(n, "writer"+once), new(atomic.Bool)
+	for _, c := range []struct {
+		topic string
+		in    client.Instructions
+		want  error
+	}{
+		{"a", client.Instructions{If: []string{"absent"}}, client.ErrUncertain},
+		{"b", client.Instructions{If: []string{"absent"}, Once: "id"}, nil},
+		{"$foxmq/first/c", client.Instructions{}, client.ErrUncertain},
+	} {
+		link, lost := overTCP(n, "writer of "+c.topic), new(atomic.Bool)
 		dial := link.Dial
 		link.Dial = func(ctx context.Context) (net.Conn, error) {
 			conn, err := dial(ctx)
 			return losing{conn, lost}, err
 		}
-		p := mqtt.Publish{Topic: "a" + once, Payload: []byte("x"), QoS: 1, Retain: true}
-		if err := (&client.Instructions{If: []string{"absent"}, Once: once}).AddTo(&p); err != nil {
+		p := mqtt.Publish{Topic: c.topic, Payload: []byte("x"), QoS: 1, Retain: true}
+		if err := c.in.AddTo(&p); err != nil {
 			t.Fatal(err)
 		}
 		s, err := publisher(t, link).Send(within(t), p)
 		if err == nil {
 			_, err = result(t, s)
 		}
-		if !errors.Is(err, want) || !lost.Load() {
-			t.Errorf("with the ID %q: %v, want %v; lost: %v", once, err, want, lost.Load())
+		if !errors.Is(err, c.want) || !lost.Load() {
+			t.Errorf("on %s: %v, want %v; lost: %v", c.topic, err, c.want, lost.Load())
 		}
 	}
 }

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 )
 
 // ErrNoAgreement means that Options.Agreement is set, and the server's CONNACK names no machine level.
@@ -60,9 +62,10 @@ type resending struct {
 }
 
 func resendingOf(p *mqtt.Publish) (r resending) {
+	r.conditional = strings.HasPrefix(p.Topic, topic.FirstPrefix)
 	if bytes.Contains(p.Forward, []byte("foxmq-")) {
 		f, _ := mqtt.ParseForward(p.Forward) // the server refuses invalid properties
-		r.conditional = property(f.UserProperties, "foxmq-if") != ""
+		r.conditional = r.conditional || property(f.UserProperties, "foxmq-if") != ""
 		if property(f.UserProperties, "foxmq-once") != "" {
 			r.conditional, r.until = true, time.Now().Add(ResendWindow)
 		}

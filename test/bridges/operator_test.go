@@ -207,6 +207,13 @@ func TestPublishersAreRefusedAtTheLimit(t *testing.T) {
 	}
 	kit.Await(t, "a refusal", func() bool { return !takes() })
 	kit.Publish(t, c, "elsewhere", "passes", 1, false)
+	watchdog := kit.Connect(t, s.Nodes[0].MQTT, mqtt.Connect{CleanStart: true})
+	watchdog.Expect("PUBACK 97", instructed("out/a", "later", "delay=1h"))
+	for _, m := range []*mqtt.Publish{instructed("out/a", "alarm", "delay=1h", "timer=w"), instructed("out/a", "", "cancel=w")} {
+		if ack := watchdog.Expect("PUBACK", m).(*mqtt.Puback); ack.Code.Failed() {
+			t.Errorf("a watchdog is refused with %v", ack.Code)
+		}
+	}
 	s.await("hook", "all that was taken to wait", func(b *bridge.Bridge) bool { return b.Refusing && b.LagMessages == taken })
 	hook.Start()
 	kit.Await(t, "room", takes)

@@ -161,6 +161,10 @@ func TestEMQXTopicsFollowSessionsAndPermissions(t *testing.T) {
 	other.Subscribe("door", 0)
 	kit.Connect(t, addr, mqtt.Connect{CleanStart: true, Will: &mqtt.Will{Topic: "$delayed/0/door", Payload: []byte("will"), QoS: 1}}).Close()
 	other.Expect(`PUBLISH door "will"`)
+	timed := &mqtt.Will{Topic: fmt.Sprintf("$delayed/%d/door", time.Now().Add(time.Hour).Unix())}
+	if code := kit.TryConnect(t, addr, mqtt.Connect{CleanStart: true, Will: timed}).Connack.Code; code != mqtt.ImplementationSpecificError {
+		t.Errorf("a will for a fixed time gets %v", code)
+	}
 	c.Kill(0)
 	c.Restart(0)
 	c.WaitReady(0)

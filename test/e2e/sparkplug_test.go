@@ -14,7 +14,8 @@ func TestSparkplugBirthsAreRetainedAtTheirOwnIndex(t *testing.T) {
 	const (
 		prefix      = "$sparkplug/certificates/"
 		node, dev   = "spBv1.0/plant/NBIRTH/edge", "spBv1.0/plant/DBIRTH/edge/pump"
-		permissions = "default = 'allow'\n[permissions.'*']\ntopic = [{ filter = 'spBv1.0/secret/#', allowed = ['publish'] }]\n"
+		permissions = "default = 'allow'\n[permissions.'*']\ntopic = [{ filter = 'spBv1.0/secret/#', allowed = ['publish'] },\n" +
+			"{ filter = 'spBv1.0/closed/#', allowed = ['subscribe'] }]\n"
 	)
 	c := startRisen(t, cluster.Config{Nodes: 4, Flags: []string{"--sparkplug"}, Files: map[string]string{"permissions.toml": permissions}})
 	ordered := mqtt.UserProperties(nil).Add("foxmq-order", "1")
@@ -59,4 +60,12 @@ func TestSparkplugBirthsAreRetainedAtTheirOwnIndex(t *testing.T) {
 	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: prefix + node, Payload: []byte("forged"), Retain: true, QoS: 1, PacketID: 1})
 	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: prefix + node, QoS: 1, PacketID: 1})
 	forger.Expect("PUBACK", &mqtt.Publish{Topic: prefix + node, Retain: true, QoS: 1, PacketID: 1})
+
+	// All that concerns a certificate needs the same right to its birth.
+	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: prefix + "spBv1.0/closed/NBIRTH/edge", Retain: true, QoS: 1, PacketID: 1})
+	probe := mqtt.UserProperties(nil).Add("foxmq-if", "absent "+prefix+"spBv1.0/secret/NBIRTH/edge")
+	forger.Expect("PUBACK 87", &mqtt.Publish{Topic: "probe", Forward: probe, QoS: 1, PacketID: 1})
+	forger.Expect("SUBACK 87 87 00", &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{
+		{Filter: "$share/g/" + prefix + "#"}, {Filter: "$share/g/$sparkplug/#"}, {Filter: "$share/g/" + prefix + "spBv1.0/plant/#"},
+	}})
 }

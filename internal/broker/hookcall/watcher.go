@@ -1,6 +1,6 @@
 // Package hookcall runs the hooks of an embedding program so that a slow or stuck hook harms only its own client.
 //
-// Each client has a goroutine that reads its packets, the reader. Only a few readers may handle packets at a time; such a reader "has a
+// A client's packets are read by one goroutine, its reader. Only a few readers may handle packets at a time; such a reader "has a
 // turn" (see package netio). Most hooks return at once, so the reader calls them during its turn, and registers each call in a cell of a
 // shared table. A watcher goroutine checks the cells every millisecond. If it finds the same call twice in a row, it ends that reader's
 // turn. If a hook does not return in time, another goroutine ends the connection; the abandoned reader exits if the hook ever returns.

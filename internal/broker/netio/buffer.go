@@ -59,6 +59,8 @@ func rawSocket(conn net.Conn) syscall.RawConn {
 		raw, err = conn.SyscallConn()
 	case *net.UnixConn:
 		raw, err = conn.SyscallConn()
+	case interface{ CountedConn() net.Conn }:
+		return rawSocket(conn.CountedConn())
 	}
 	if err != nil || !canReadNow {
 		return nil

@@ -91,6 +91,9 @@ func (c *conn) Close() error {
 // CloseWrite closes the sending side, if the connection supports that.
 func (c *conn) CloseWrite() error { return socket.CloseWrite(c.Conn) }
 
+// CountedConn returns the connection below. A reader may use that directly, since bytes pass unchanged.
+func (c *conn) CountedConn() net.Conn { return c.Conn }
+
 // Unwrap returns the connection of the inner listener if c comes from Guard.Listen, and otherwise c.
 func Unwrap(c net.Conn) net.Conn {
 	if counted, ok := c.(*conn); ok {

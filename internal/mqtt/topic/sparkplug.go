@@ -18,3 +18,19 @@ func IsBirth(name string) bool {
 	levels := strings.Count(rest, "/")
 	return strings.HasPrefix(rest, "NBIRTH/") && levels == 1 || strings.HasPrefix(rest, "DBIRTH/") && levels == 2
 }
+
+// Births turns a name or filter that matches certificates into one that matches their births. A prefix such as $share/GROUP/ stays. For
+// any other name or filter it returns "".
+func Births(filter string) string {
+	group, levels, ok := strings.Cut(filter, "$sparkplug/")
+	second, births, _ := strings.Cut(levels, "/")
+	switch {
+	case !ok || group != "" && (group[0] != '$' || strings.Count(group, "/") != 2):
+	case second != "#" && second != "+" && second != "certificates":
+	case second == "#" || births == "#":
+		return group + "spBv1.0/#"
+	case births != "":
+		return group + births
+	}
+	return ""
+}
