@@ -195,15 +195,14 @@ func (l *loop) handleMail(peer int, m mail, now int64) {
 func (l *loop) receive(peer int, m mail, now int64) {
 	start := l.node.cfg.Now()
 	handed, again := l.driver.Handed(peer)
-	dropped, novel := l.driver.Dropped(), l.driver.Novel()
+	dropped := l.driver.Dropped()
 	if !m.message.Outlines {
 		l.node.graph.Seen(m.message.Events...)
 	}
 	l.driver.Receive(peer, m.message, now)
 	nowHanded, nowAgain := l.driver.Handed(peer)
 	cost := sentCost*int64(nowHanded-handed) + (resentCost-sentCost)*int64(nowAgain-again)
-	resigned := max(0, m.fresh-int(l.driver.Novel()-novel)) // verified in vain: the driver had them, with other signatures
-	cost += verifyCost * int64(min(resigned+int(l.driver.Dropped()-dropped), m.fresh))
+	cost += verifyCost * int64(min(l.driver.Dropped()-dropped, uint64(m.fresh)))
 	if msg := m.message; len(msg.Events) == 0 || len(msg.Want) > 0 || len(msg.Tips) > 0 || msg.Boot || msg.Answer {
 		cost += min(l.node.cfg.Now()-start, maxAnswerCost)
 	}

@@ -249,7 +249,6 @@ type Driver struct {
 	changes     uint64         // number of inserted events
 	visit       uint64         // number of traversals of the window
 	dropped     uint64
-	novel       uint64 // see Novel
 	empty       bool   // this node's disk was empty or held only a peer's checkpoint
 	foreign     Double // the latest event received that has this node's signature but that this process did not create
 	double      Double // the first such event that is known to come from another running process

@@ -147,11 +147,8 @@ func (d *Driver) walk(from []*vertex, into func(*vertex) bool) {
 	}
 }
 
-// Dropped returns the number of events that were dropped because of a limit since the start.
+// Dropped returns the number of events that were dropped since the start, because of a limit or a second signature.
 func (d *Driver) Dropped() uint64 { return d.dropped }
-
-// Novel returns how many events were new to this node when they arrived, since the start. An outline that has to wait counts twice.
-func (d *Driver) Novel() uint64 { return d.novel }
 
 // isLongAnswer reports whether a message with these events is so large that it may be one part of a longer answer.
 func (d *Driver) isLongAnswer(events []*event.Event) bool {

@@ -42,15 +42,24 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 	switch v := d.window.byID[id]; {
 	case v != nil:
 		d.window.mark(v, from)
+		fallthrough
 	case d.waiting.byID[id] != nil:
+		d.dropResigned(e)
 	case e.BirthRound < d.window.ancient:
 		d.echoLate(e)
 		d.expire(id)
 	default:
-		d.novel++
 		d.enqueue(arrival{e, from})
 	}
 	d.insertArrivals()
+}
+
+// dropResigned counts a repeated event as dropped unless it has the signature that the node holds, since each new one had to be verified.
+func (d *Driver) dropResigned(e *event.Event) {
+	v, w := d.window.byID[e.ID()], d.waiting.byID[e.ID()]
+	if (v == nil || v.event.Signature != e.Signature) && (w == nil || w.event.Signature != e.Signature) {
+		d.dropped++
+	}
 }
 
 // enqueue takes an event that is neither inserted already nor ancient (too old to be ordered). It adds the event to d.arrivals if it can be

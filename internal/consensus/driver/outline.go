@@ -38,13 +38,15 @@ func (d *Driver) receiveOutline(from int, e *event.Event) {
 		d.dropped++
 		return
 	}
+	if d.has(e.ID()) {
+		d.dropResigned(e)
+	}
 	p.outlines = append(p.outlines, &outline{Event: e, found: make([]event.Parent, 0, len(e.Parents))})
 	if len(p.outlines) > maxOutlines {
 		p.outlines = slices.Delete(p.outlines, 0, 1)
 		d.dropped++
 	}
 	if d.fillInOutlines(); !d.has(e.ID()) {
-		d.novel++
 		d.want(e.ID(), from, true)
 	}
 }

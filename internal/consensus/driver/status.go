@@ -13,7 +13,7 @@ type Status struct {
 	KeptBytes int          // payload bytes of the events held
 	Waiting   int          // events that wait for a parent or a round
 	Missing   int          // events that were requested from peers
-	Dropped   uint64       // events dropped since the start because of a limit
+	Dropped   uint64       // see Driver.Dropped
 	Double    Double       // the first event that another process signed with this node's key
 	Foreign   bool         // a peer sent an event of this node that an earlier run or another process created
 	Memory    Memory       // whether the node has all its own events

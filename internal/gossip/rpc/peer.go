@@ -65,8 +65,8 @@ func (m *Members) peer(member int, request []byte) *peer {
 }
 
 // envelope is an answer on the wire.
-type envelope struct {
-	Answer any    `json:"answer,omitempty"`
+type envelope[A any] struct {
+	Answer A      `json:"answer,omitempty"`
 	Error  string `json:"error,omitempty"`
 }
 
@@ -83,8 +83,8 @@ func (m *Members) exchange(ctx context.Context, member int, name string, args, i
 	if len(answer) > maxAnswer || objects(answer) > maxObjects {
 		return errors.New("the answer is too long; ask for less")
 	}
-	e := envelope{Answer: into}
-	if err := json.Unmarshal(answer, &e); err != nil {
+	var e envelope[json.RawMessage] // not any: after a null, that would take a second answer of any shape, which objects does not bound
+	if json.Unmarshal(answer, &e) != nil || e.Answer != nil && json.Unmarshal(e.Answer, into) != nil {
 		return errors.New("malformed answer")
 	}
 	switch e.Error {
@@ -161,17 +161,17 @@ func (m *Members) Serve(ctx context.Context, member int, request []byte, answer 
 	return err
 }
 
-func (m *Members) answer(ctx context.Context, question []byte) envelope {
+func (m *Members) answer(ctx context.Context, question []byte) envelope[any] {
 	name, args, _ := bytes.Cut(question, []byte(" "))
 	answer, known := m.answers[string(name)]
 	if !known {
-		return envelope{Error: ErrOlder.Error()}
+		return envelope[any]{Error: ErrOlder.Error()}
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	value, err := answer(ctx, args)
 	if err != nil {
-		return envelope{Error: err.Error()}
+		return envelope[any]{Error: err.Error()}
 	}
-	return envelope{Answer: value}
+	return envelope[any]{Answer: value}
 }

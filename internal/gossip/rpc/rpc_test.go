@@ -29,7 +29,7 @@ func TestWhoDoesNotAnswerIsNamed(t *testing.T) {
 		good, _ := doubling(Config{})
 		refusals := 0
 		_, q := doubling(Config{
-			Numbers: func() []int { return []int{0, 1, 2, 3, 4, 5, 7} },
+			Numbers: func() []int { return []int{0, 1, 2, 3, 4, 5, 7, 8} },
 			Request: func(ctx context.Context, peer int, request []byte) (_ io.ReadCloser, err error) {
 				var answer bytes.Buffer
 				switch peer {
@@ -45,6 +45,8 @@ func TestWhoDoesNotAnswerIsNamed(t *testing.T) {
 					err = ctx.Err()
 				case 5:
 					answer.WriteString(`{"answer": "seven"}`)
+				case 8:
+					answer.WriteString(`{"answer": null, "answer": {"": {}}}`)
 				case 7:
 					answer.WriteString(`{"a\":": 1, "answer": [` + strings.Repeat("0,", maxObjects+1) + `0]}`)
 				}
@@ -53,7 +55,7 @@ func TestWhoDoesNotAnswerIsNamed(t *testing.T) {
 		})
 		for range 2 {
 			const want = "[{0 [14]} {1 [14]}] [{2 the node runs an older release} {3 the node runs an older release} {4 no answer within 3s} " +
-				"{5 malformed answer} {7 the answer is too long; ask for less}]"
+				"{5 malformed answer} {7 the answer is too long; ask for less} {8 malformed answer}]"
 			if got := fmt.Sprint(q.All(t.Context(), new(7))); got != want || refusals != 1 {
 				t.Errorf("got %s after %d refusals", got, refusals)
 			}
