@@ -597,6 +597,24 @@ func TestAStoredMessageDoesNotKeepItsConditionsInMemory(t *testing.T) {
 	}
 }
 
+func TestASessionShrinksWhenItUnsubscribes(t *testing.T) {
+	const sessions, filters = 50, 2000
+	m := newBencher()
+	before := int64(heap())
+	for c := uint64(1); c <= sessions; c++ {
+		m.do(&replica.Connect{Connection: c, ClientID: fmt.Sprint(c), Expiry: 10})
+		for i := range filters {
+			m.do(&replica.Subscribe{Connection: c, Subscriptions: []replica.Subscription{{Filter: fmt.Sprint(i)}}})
+		}
+		for i := 1; i < filters; i++ {
+			m.do(&replica.Unsubscribe{Connection: c, Filters: []string{fmt.Sprint(i)}})
+		}
+	}
+	if grown := int64(heap()) - before; m.Counts().Subscriptions != sessions || grown > sessions*filters*20 {
+		t.Errorf("%d subscriptions take %d bytes", m.Counts().Subscriptions, grown)
+	}
+}
+
 func TestACertificateWithoutRoomDeletesTheEarlierOne(t *testing.T) {
 	w := newTown(t, level.Shares, func(l *replica.Limits) { l.RetainedBytes = 10_000 })
 	w.do(&replica.Connect{Connection: 99, ClientID: "edge"})

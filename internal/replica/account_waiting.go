@@ -2,8 +2,8 @@ package replica
 
 import (
 	"cmp"
-	"maps"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
@@ -16,7 +16,7 @@ type claims struct {
 	first  *account // nil if count is 0
 	others map[*account]int32
 	count  int32 // number of deliveries and jobs of the account in the field first
-	peak   int32 // the highest number of entries that the map others has had
+	peak   int32 // of the map others, for container.Delete
 }
 
 func (c *claims) has(a *account) bool { return c.first == a || c.others[a] > 0 }
@@ -37,17 +37,13 @@ func (c *claims) add(a *account, sign int) (only bool) {
 		c.others = map[*account]int32{}
 	}
 	if c.others[a] += int32(sign); sign > 0 {
-		c.peak = max(c.peak, int32(len(c.others)))
 		return c.others[a] == 1
 	}
 	if c.others[a] > 0 {
 		return false
 	}
-	delete(c.others, a)
-	if left := int32(len(c.others)); left == 0 {
+	if c.others = container.Delete(c.others, a, &c.peak); len(c.others) == 0 { // the message may stay queued for days
 		c.others, c.peak = nil, 0
-	} else if c.peak > 8 && 3*left < c.peak { // copy the map to free memory: the message may stay queued for days
-		c.others, c.peak = maps.Collect(maps.All(c.others)), left
 	}
 	return true
 }

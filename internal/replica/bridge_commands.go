@@ -189,7 +189,8 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 	b.publisher.account = m.accounts.pin(Holder{BridgeHolder, b.Name})
 	defer m.accounts.unpin(b.publisher.account)
 	c.Message.Sender = m.senderOf(&b.publisher)
-	if c.Message.Retain && !m.retain(&b.publisher, &c.Message) {
+	msg := new(c.Message) // a stored pointer into c would keep the whole command in memory
+	if msg.Retain && !m.retain(&b.publisher, msg) {
 		if c.IfAbsent || c.Refresh != 0 {
 			return Full
 		}
@@ -204,7 +205,7 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 		b.offsets[c.Source] = c.Offset
 		m.changes.touch(b)
 	}
-	m.deliver(&b.publisher, &c.Message, res)
+	m.deliver(&b.publisher, msg, res)
 	return Applied
 }
 

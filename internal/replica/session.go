@@ -34,6 +34,7 @@ type session struct {
 	expiry     uint32 // session expiry interval in seconds; 0: the session ends with the connection
 	will       *Message
 	willDelay  uint32 // seconds
+	peak       int32  // of the map subscriptions, for container.Delete
 
 	willInstructions *Instructions // nil unless the will has some
 	connectedAt      uint64        // index of the CONNECT of conn; 0 if that was below level.Shares

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 type subscriptionOptions struct {
@@ -151,7 +152,7 @@ func (m *Machine) removeSubscription(s *session, filter string) {
 	m.dropCursor(h)
 	m.stopReading(h)
 	m.changes.drop(h)
-	delete(s.subscriptions, filter)
+	s.subscriptions = container.Delete(s.subscriptions, filter, &s.peak)
 	if h.joined > 0 {
 		m.groups.leave(h)
 	} else {

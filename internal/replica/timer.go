@@ -107,6 +107,12 @@ func (l *timerLine) Before(other *timerLine) bool {
 	return a.Before(b)
 }
 
+// HasTimer reports whether a timer of this name waits in a connection's namespace.
+func (m *Machine) HasTimer(conn Conn, name string) bool {
+	s := m.members.get(conn.Node).connections[conn.Number]
+	return s != nil && s.conn == conn && m.timers.byName[timerKey{s.namespace(), name}] != nil
+}
+
 // followTimer sets or cancels a timer for a session's message, or refuses without any effect. A full work queue that refuses publishers
 // also refuses a new timer, with two exceptions. A will's timer is accepted, because its client cannot be sent an error. A timer that
 // replaces another is accepted, because the old one would otherwise fire although the client has postponed it.

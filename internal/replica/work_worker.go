@@ -3,6 +3,7 @@ package replica
 import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // worker is the membership of a session in a lane: either the ordinary messages (jobs) of a work queue, or its dead letters.
@@ -33,12 +34,13 @@ type sessionWork struct {
 	workers map[*lane]*worker
 	jobs    map[uint64]*job // by delivery number
 	load    map[*lane]int   // number of assigned jobs from each lane
+	peak    int32           // of the map workers, for container.Delete
 }
 
 // ensureWork returns the session's sessionWork, and creates it if necessary.
 func (s *session) ensureWork() *sessionWork {
 	if s.work == nil {
-		s.work = &sessionWork{map[*lane]*worker{}, map[uint64]*job{}, map[*lane]int{}}
+		s.work = &sessionWork{map[*lane]*worker{}, map[uint64]*job{}, map[*lane]int{}, 0}
 	}
 	return s.work
 }
@@ -105,7 +107,7 @@ func (m *Machine) addWorker(w *worker) {
 func (m *Machine) removeWorker(w *worker) {
 	removeFromHeap(&w.lane.ready, w.heapIndex)
 	delete(w.lane.workers, w.session)
-	delete(w.session.work.workers, w.lane)
+	w.session.work.workers = container.Delete(w.session.work.workers, w.lane, &w.session.work.peak)
 	m.counts.Subscriptions--
 	m.chargeSubscription(w.session, -workerCost)
 	m.watchIdle(w.lane.queue, m.time)
@@ -146,6 +148,7 @@ func (m *Machine) updateWorkers(s *session) {
 	for _, j := range s.work.jobs {
 		m.requeue(j, false)
 	}
+	s.work.jobs, s.work.load = map[uint64]*job{}, map[*lane]int{} // they are empty now, but a map never shrinks
 	for _, w := range s.work.workers {
 		m.updateReady(w)
 	}

@@ -131,7 +131,7 @@ func commonLevels(a, b string) int {
 
 // split returns a new parent of n that takes over the given number of bytes of its path.
 func (n *node[K, V]) split(at int) *node[K, V] {
-	upper := &node[K, V]{path: n.path[:at]}
+	upper := &node[K, V]{path: strings.Clone(n.path[:at])} // the rest may be long, and be removed first
 	level, rest := head(n.path[at+1:])
 	n.path = rest
 	upper.set(level, n)

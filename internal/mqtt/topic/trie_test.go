@@ -131,6 +131,23 @@ func TestWildcardsTakeMemoryInProportion(t *testing.T) {
 	runtime.KeepAlive(&trie)
 }
 
+func TestARemovedFilterDoesNotStayInAShorterOne(t *testing.T) {
+	const filters, length = 200, 60_000
+	var trie Trie[int, struct{}]
+	before := heap()
+	for i := range filters {
+		short := fmt.Sprint(i, "/a")
+		long := short + "/" + strings.Repeat("x", length)
+		trie.Subscribe(long, 1, struct{}{})
+		trie.Subscribe(short, 1, struct{}{})
+		trie.Unsubscribe(long, 1)
+	}
+	if used := heap() - before; used > filters*length/10 {
+		t.Errorf("%d short filters take %d bytes", filters, used)
+	}
+	runtime.KeepAlive(&trie)
+}
+
 // heap returns how many bytes are in use.
 func heap() int {
 	for range 2 { // for what is in a sync.Pool
