@@ -21,6 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // maxBulk is the largest number of messages in one request.
@@ -35,12 +36,12 @@ type Publish struct {
 	Retain     bool               `json:"retain,omitzero"`
 	Properties inspect.Properties `json:"properties,omitzero"`
 
-	If     []string  `json:"if,omitempty" jsonschema:"conditions, such as absent or a version; unless all hold, the answer is 409"`
-	Once   string    `json:"once,omitzero" jsonschema:"an ID; another message with it within two minutes has no effect"`
-	Delay  string    `json:"delay,omitzero" jsonschema:"publish it this much later, such as 90s"`
-	At     time.Time `json:"at,omitzero" jsonschema:"publish it at this time"`
-	Timer  string    `json:"timer,omitzero" jsonschema:"names a delayed message, which replaces a waiting one of that name"`
-	Cancel string    `json:"cancel,omitzero" jsonschema:"remove the waiting message of this name, and publish nothing"`
+	If     conditions `json:"if,omitempty" jsonschema:"conditions, such as absent or a version; unless all hold, the answer is 409"`
+	Once   string     `json:"once,omitzero" jsonschema:"an ID; another message with it within two minutes has no effect"`
+	Delay  string     `json:"delay,omitzero" jsonschema:"publish it this much later, such as 90s"`
+	At     time.Time  `json:"at,omitzero" jsonschema:"publish it at this time"`
+	Timer  string     `json:"timer,omitzero" jsonschema:"names a delayed message, which replaces a waiting one of that name"`
+	Cancel string     `json:"cancel,omitzero" jsonschema:"remove the waiting message of this name, and publish nothing"`
 }
 
 // Published is the result of publishing a message.
@@ -62,22 +63,33 @@ type (
 	}
 )
 
-type publishList []Publish
+type (
+	publishList []Publish
+	conditions  []string
+)
 
-// UnmarshalJSON counts the messages first, so that a list that is too long is refused before memory is allocated for it.
 func (l *publishList) UnmarshalJSON(text []byte) error {
+	return decodeList(text, (*[]Publish)(l), maxBulk, "%d messages: want at most %d in a request")
+}
+
+func (l *conditions) UnmarshalJSON(text []byte) error {
+	return decodeList(text, (*[]string)(l), replica.MaxConditions, "%d conditions: want at most %d")
+}
+
+// decodeList counts the elements first, so that a list that is too long is refused before memory is allocated for it.
+func decodeList(text []byte, into any, most int, tooMany string) error {
 	var count []struct{}
-	if json.Unmarshal(text, &count); len(count) > maxBulk { //nolint:errcheck // decodeJSON below reports the error
-		return fmt.Errorf("%d messages: want at most %d in a request", len(count), maxBulk)
+	if json.Unmarshal(text, &count); len(count) > most { //nolint:errcheck // decodeJSON below reports the error
+		return fmt.Errorf(tooMany, len(count), most)
 	}
-	return decodeJSON(text, (*[]Publish)(l))
+	return decodeJSON(text, into)
 }
 
 func (s *Server) publishRoutes() []route {
 	return routesIf(s.cfg.Dial != nil,
 		operation("POST /v1/publish", tokens.Publisher, "Publish a message, and answer when it is ordered", s.publish),
 		operation("POST /v1/publish/bulk", tokens.Publisher,
-			"Publish up to 10,000 messages in the order of the list; if one is malformed, except in a condition, none is published", s.publishBulk),
+			"Publish up to 10,000 messages in the order of the list; if one is malformed, none is published, but a bad condition, ID or timer fails alone", s.publishBulk),
 	)
 }
 

@@ -43,7 +43,7 @@ func (s *Server) watchRoutes() []route {
 	return routesIf(s.cfg.Dial != nil, rt)
 }
 
-// watch subscribes, and passes messages on until the request ends or its token is removed.
+// watch subscribes, and passes messages on until the request ends or its token is removed or changed.
 func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) error {
 	select {
 	case s.watchers <- struct{}{}:
@@ -51,6 +51,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	default:
 		return fmt.Errorf("%d requests watch messages at this node already: end one, or use foxmq sub", maxWatchers)
 	}
+	holder, _ := s.Identify(bearer(r))
 	q.Visible = seesPayloads(r.Context())
 	filter := mqtt.Subscription{Filter: q.Filter, RetainAsPublished: true, RetainHandling: 2}
 	if q.Retained {
@@ -69,9 +70,8 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) er
 	}
 	w.Header().Set("X-Accel-Buffering", "no") // else nginx holds the events back until its buffer is full
 	writeHeader(w, http.StatusOK, eventsMedia)
-	_, bore := s.Identify(bearer(r))
 	for r.Context().Err() == nil && watchSecond(r.Context(), w, feed, q) == nil {
-		if _, bears := s.Identify(bearer(r)); bore && !bears {
+		if now, _ := s.Identify(bearer(r)); now != holder {
 			break
 		}
 	}

@@ -1,7 +1,12 @@
 package api
 
 import (
+	"bufio"
 	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -9,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -118,6 +124,34 @@ func TestTokensComeAndGo(t *testing.T) {
 	known := func() bool { code, _ := ada.send("GET /v1/whoami", ""); return code == 200 }
 	kit.Await(t, "the token to hold", known)
 	equal(t, "list", command(t, "token", "list", c.Dir()), "NAME  ROLE\nada   administrator\npaul  publisher\nvera  viewer")
+	// Watches that announce a body take no room from large requests, and end when their token gets another role.
+	var watches []io.Reader
+	for range 4 {
+		conn, err := net.Dial("tcp", n.Admin)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(time.Minute))
+		fmt.Fprintf(conn, "GET /v1/messages?filter=a HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", ada.token)
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil || resp.StatusCode != http.StatusOK {
+			t.Fatal(resp, err)
+		}
+		defer resp.Body.Close()
+		watches = append(watches, resp.Body)
+	}
+	ada.expect("POST /v1/publish", `{"topic": "b", "payload": "`+strings.Repeat("x", 1<<20)+`"}`, 200, "")
+	path := filepath.Join(c.Dir(), "tokens.toml")
+	text, err := os.ReadFile(path)
+	if err := errors.Join(err, os.WriteFile(path, bytes.ReplaceAll(text, []byte("administrator"), []byte("viewer")), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, w := range watches {
+		if _, err := io.Copy(io.Discard, w); err != nil {
+			t.Errorf("the watch goes on: %v", err)
+		}
+	}
 	command(t, "token", "remove", "ada", c.Dir())
 	kit.Await(t, "the token to lapse", func() bool { return !known() })
 }

@@ -51,8 +51,8 @@ type feed struct {
 
 // FlushError forwards the buffered events to the browser. The API calls it through an http.ResponseController, only between events.
 func (f *feed) FlushError() error {
-	if session, _ := f.site.identify(f.visit.r); session == nil {
-		return errors.New("the session has ended")
+	if _, caller := f.site.identify(f.visit.r); caller != f.visit.Caller {
+		return errors.New("the session has ended, or has another role")
 	}
 	control := http.NewResponseController(f.visit.w)
 	_ = control.SetWriteDeadline(time.Now().Add(feedTimeout)) // if the connection is broken, Flush reports it
