@@ -68,12 +68,13 @@ func newClaim() *cobra.Command {
 
 // runClaimed runs a command, and stops it if ctx ends or the claim is lost.
 func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, name string, command []string) error {
-	// SIGHUP would end foxmq and its claim, and leave the command's processes running. Under nohup it stays ignored.
-	if !signal.Ignored(syscall.SIGHUP) {
-		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
-		defer stop()
+	// Unhandled, even the second of these would end foxmq and its claim, and leave the command's processes running.
+	endings := []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGQUIT}
+	if !signal.Ignored(syscall.SIGHUP) { // as it is under nohup
+		endings = append(endings, syscall.SIGHUP)
 	}
+	ctx, stop := signal.NotifyContext(ctx, endings...)
+	defer stop()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	context.AfterFunc(claim.Context, cancel)
@@ -86,8 +87,11 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 	}
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // handle it instead of ignoring it, or the command would ignore it too
 	ignoreSuspend()
-	err := child.Run()
-	if lost := context.Cause(claim.Context); lost != nil {
+	err, lost := child.Run(), context.Cause(claim.Context)
+	if child.Process != nil {
+		_ = child.Cancel() // what the command has left running must not work beside the next holder
+	}
+	if lost != nil {
 		return &exitError{fmt.Errorf("the claim was lost, so the command was stopped: %w", lost), exitLost}
 	}
 	exit, ok := errors.AsType[*exec.ExitError](err)
