@@ -1,6 +1,7 @@
 package tlsutil
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -31,8 +32,8 @@ func ReadRevoked(path, authoritiesFile string) (Revoked, error) {
 		return nil, fmt.Errorf("read revocation lists: %w", err)
 	}
 	revoked, lists := Revoked{}, pemList.FindAll(data, -1)
-	if lists == nil {
-		lists = [][]byte{data} // DER
+	if rest := pemList.ReplaceAll(data, nil); lists == nil || bytes.IndexByte(rest, 0) >= 0 || bytes.Contains(rest, []byte("END X509 CRL")) {
+		lists = append(lists, rest) // DER, or a list with a damaged first line: it must not be taken for text between the lists
 	}
 	for i, list := range lists {
 		if err := revoked.add(list, authorities); err != nil {

@@ -140,6 +140,8 @@ func TestRevocationListsAreChecked(t *testing.T) {
 		{"empty", "", "list 1 is damaged"},
 		{"a certificate", ca.pem(), "list 1 is damaged"},
 		{"cut short", list + list[:100], "list 2 is damaged"},
+		{"PEM, then two in DER", list + ca.list(3) + ca.list(4), "list 2 is damaged"},
+		{"without its first line", list + list[5:], "list 2 is damaged"},
 		{"two in DER", ca.list(2) + ca.list(3), "list 1 is damaged"},
 		{"of another key", newAuthority(t, "ca", nil).list(2), `add the certificate of "CN=ca"`},
 		{"indirect", ca.list(2, certificateIssuer), "critical extension"},
