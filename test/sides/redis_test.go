@@ -115,6 +115,23 @@ func TestRedisForbiddenChannels(t *testing.T) {
 	})
 }
 
+func TestRedisChannelsNoticeAChangedPassword(t *testing.T) {
+	each(t, "redis", func(t *testing.T, s *RedisServer, b *bridge) {
+		s.login(b, "&out")
+		b.set(`mode = "channels"`)
+		conn, _ := b.receive()
+		batch := records(1, 2)
+		send(t, conn, batch[0])
+		s.do("ACL", "SETUSER", "u", "resetpass", ">other")
+		s.do("CLIENT", "KILL", "USER", "u")
+		for range 2 { // the first may still find the old connection
+			if _, err := trySend(t, conn, batch[1]); err == nil {
+				t.Fatal("a message counts as sent without a login")
+			}
+		}
+	})
+}
+
 // gate lets a test act between two reads.
 type gate struct {
 	*bridge

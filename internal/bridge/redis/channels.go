@@ -72,8 +72,11 @@ func (c *channels) Send(ctx context.Context, records []connector.Record, _ conne
 	for i := range records {
 		pipe.Publish(ctx, records[i].Target, records[i].Body(c.bridge))
 	}
-	published, _ := pipe.Exec(ctx) // errors are read from each command below
+	published, failed := pipe.Exec(ctx)
 	outcomes = connector.Unsent(len(records))
+	if failed != nil && !slices.ContainsFunc(published, func(c redis.Cmder) bool { return c.Err() != nil }) {
+		return outcomes, failed // go-redis does not mark the commands if the login of a new connection is refused
+	}
 	for i, command := range published {
 		channel := records[i].Target
 		switch outcomes[i] = outcome(command.Err()); {
