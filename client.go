@@ -227,7 +227,7 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 }
 
 // Reply answers a Request, or a message with a response topic from another MQTT 5 client, and waits until the reply is ordered. It sets the
-// reply's Topic and CorrelationData from the request.
+// reply's Topic and CorrelationData from the request. It refuses a response topic below $foxmq/first/ or $foxmq/delay/.
 func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if m.ResponseTopic == "" {
 		return errors.New("foxmq: the message asks for no reply")

@@ -119,6 +119,28 @@ func TestAHangUpStopsTheCommand(t *testing.T) {
 	}
 }
 
+func TestNoOtherSignalEndsAHolder(t *testing.T) {
+	n := lone.StartRisen(t)
+	for script, want := range map[string]int{
+		"kill -QUIT $PPID; sleep 3600":                                           128 + 15,
+		`trap "" TERM; kill -TERM $PPID; sleep .2; kill -TERM $PPID; sleep 3600`: 128 + 9,
+	} {
+		if code, printed := against(kit.Context(t), n, "claim", "lock", "--", "sh", "-c", script); code != want {
+			t.Errorf("%s: exit %d, %q", script, code, printed)
+		}
+	}
+}
+
+func TestWhatACommandLeavesRunningIsStopped(t *testing.T) {
+	const script = `(trap 'touch "$0/stopped"; exit' TERM; touch "$0/started"; sleep 30 & wait) >/dev/null 2>&1 &
+		until [ -e "$0/started" ]; do sleep .01; done`
+	dir := t.TempDir()
+	code, printed := against(kit.Context(t), lone.StartRisen(t), "claim", "lock", "--", "sh", "-c", script, dir)
+	if _, err := os.Stat(filepath.Join(dir, "stopped")); code != 0 || err != nil {
+		t.Errorf("exit %d, %q: %v", code, printed, err)
+	}
+}
+
 // The command reads which signals its parent handles. Sending SIGTSTP instead would make a failing test hang.
 func TestCtrlZDoesNotStopAHolder(t *testing.T) {
 	if runtime.GOOS != "linux" {

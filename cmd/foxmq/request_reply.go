@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -91,7 +92,7 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 			return err
 		}
 		p, _ := mqtt.ParseForward(m.Forward)
-		if p.ResponseTopic == "" || topic.IsForm(p.ResponseTopic) {
+		if p.ResponseTopic == "" || topic.IsForm(p.ResponseTopic) || strings.HasPrefix(p.ResponseTopic, "$delayed/") {
 			continue // the sender expects no reply, or would bid or set a timer with this user's rights
 		}
 		reply := m.Payload

@@ -169,8 +169,11 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 		return !strings.HasPrefix(name, replica.ResendPrefix)
 	}
 	for key, original := range mqtt.UserProperties(properties).All() { // the first match was added by the bridge, not the publisher
-		if key == replica.RefusedFrom {
-			return c.rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original)
+		if key != replica.RefusedFrom {
+			continue
+		}
+		if may := c.rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original); !may || !strings.HasPrefix(original, replica.RefusedPrefix) {
+			return may // otherwise a second bridge has failed to pass on such a message, and the next match is the first bridge's
 		}
 	}
 	return true

@@ -228,7 +228,7 @@ func (d *dispatcher) refused(c *client, r *replica.Result) {
 	case r.Token.Kind > 0:
 		c.outbox.acknowledge(r.Token, mqtt.QuotaExceeded, explanation{})
 		d.wakeLater(c)
-	case r.Outcome == replica.Refused: // at QoS 0, only DISCONNECT can report the refusal
+	case r.Outcome == replica.Refused && !getsAnswer(r.Token): // at QoS 0, only DISCONNECT can report the refusal
 		c.close(mqtt.QuotaExceeded)
 	}
 }

@@ -104,6 +104,7 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 // findKnown marks the subscriptions that the session already has. They continue from their current position, whatever foxmq-from
 // says.
 func (c *client) findKnown(wanted []mqtt.Subscription, known []bool) (failure error) {
+	failure = c.awaitSnapshots(0) // earlier requests may still change the subscriptions
 	for done := 0; done < len(wanted) && failure == nil; done += chunkFilters {
 		err := c.broker.config.State.Do(func(m *replica.Machine) {
 			if c.persistent && m.Level() < level.Queues {

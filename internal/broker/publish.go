@@ -223,9 +223,7 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 		u.publish.Instructions.Certify = true
 	}
 	if admit := c.broker.config.Admit; admit != nil {
-		// A watchdog must be able to postpone or cancel its timer while a bridge is full, or the alarm would fire.
-		named := instructed != nil && instructed.Timer != nil && instructed.Timer.Name != ""
-		if code, order := admit(&u.publish.Message); !order && (!named || code != mqtt.QuotaExceeded) {
+		if code, order := admit(&u.publish.Message); !order && (code != mqtt.QuotaExceeded || !c.holdsBackTimer(instructed)) {
 			return u.answerUnadmitted(token, code)
 		}
 	}

@@ -88,7 +88,7 @@ type orderedChunk struct {
 // orderLocal submits a Tick for each chunk of the request's local subscriptions. The reader does not wait for them.
 func (c *client) orderLocal(q *request, w requestSteps) error {
 	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
-		if err := c.awaitSnapshots(); err != nil {
+		if err := c.awaitSnapshots(maxUnorderedSnapshots); err != nil {
 			return err
 		}
 		chunk := &orderedChunk{q, left[0], w.local, int32(w.size(left[0])), len(left) == 1}
@@ -98,9 +98,9 @@ func (c *client) orderLocal(q *request, w requestSteps) error {
 	return nil
 }
 
-// awaitSnapshots blocks the reader while too many of the client's local snapshots, and requests behind them, wait to be ordered.
-func (c *client) awaitSnapshots() error {
-	for c.publisher.snapshots.Load() > maxUnorderedSnapshots {
+// awaitSnapshots blocks the reader until the client's local snapshots, and the requests behind them, take at most the given bytes.
+func (c *client) awaitSnapshots(bytes int32) error {
+	for c.publisher.snapshots.Load() > bytes {
 		c.source.Pause()
 		select {
 		case <-c.ctx.Done():

@@ -14,18 +14,18 @@ import (
 type permissionsFile struct {
 	Default     tomlfile.Located[string] `toml:"default" spelling:"one"`
 	Permissions map[string]struct {
-		Superuser tomlfile.Located[bool] `toml:"superuser"`
+		Superuser tomlfile.Located[bool] `toml:"superuser" spelling:"one"`
 		Topic     []topicEntry           `toml:"topic" spelling:"one"`
 	} `toml:"permissions"`
 }
 
 type topicEntry struct {
 	Filter  tomlfile.Located[string] `toml:"filter" spelling:"one"`
-	Exact   bool                     `toml:"exact"`
-	Allowed []string                 `toml:"allowed"`
+	Exact   bool                     `toml:"exact" spelling:"one"`
+	Allowed []string                 `toml:"allowed" spelling:"one"`
 	Denied  []string                 `toml:"denied" spelling:"one"`
-	QoS     []int                    `toml:"qos"`
-	Retain  *bool                    `toml:"retain"`
+	QoS     []int                    `toml:"qos" spelling:"one"`
+	Retain  *bool                    `toml:"retain" spelling:"one"`
 }
 
 // permissions is the content of permissions.toml. It is immutable.

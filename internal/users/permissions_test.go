@@ -201,7 +201,10 @@ func TestADelayIsExplainedByTheTopicBehindIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]bool{"$foxmq/delay/5/open": true, "$foxmq/delay/5/secret": false, "$foxmq/delay/5/$foxmq/x": false} {
+	for name, want := range map[string]bool{
+		"$foxmq/delay/5/open": true, "$foxmq/delay/5/secret": false, "$foxmq/delay/5/$foxmq/x": false,
+		"$foxmq/delay/5": false, "$foxmq/delay/soon/open": false, "$foxmq/delay/5/$foxmq/first/open": false,
+	} {
 		if may, why := p.of("bob").Explain(&Question{User: "bob", Topic: name}, strconv.Itoa); may != want {
 			t.Errorf("%s: %t, because of %s", name, may, why)
 		}

@@ -117,6 +117,23 @@ func TestARefusedMessageKeepsItsPermissions(t *testing.T) {
 	}
 }
 
+func TestAMessageThatIsRefusedTwiceKeepsItsPermissions(t *testing.T) {
+	t.Parallel()
+	s, hook := siteOf(t, cluster.New(t, cluster.Config{Nodes: 1, Files: map[string]string{
+		"permissions.toml": "[permissions.'*']\ntopic = [{filter = 'out/secret', allowed = ['publish']}]",
+	}})), sides.Webhook(t)
+	hook.Answer(func(sides.Got) int { return http.StatusGone })
+	const second = "[[bridge]]\nname = 'second'\nout = [{ filter = '$foxmq/refused/hook/#', to = 'x' }]\nwebhook.url = 'http://%s'"
+	s.apply(hookConfig, hook.Addr, fmt.Sprintf(second, hook.Addr))
+	live := s.listen("$foxmq/refused/second/#")
+	s.say("out/secret", "secret")
+	s.await("second", "the refusal", func(b *bridge.Bridge) bool { return idle(b) && b.Refused == 1 })
+	s.say("out/open", "open")
+	if got := live().Payload; string(got) != "open" {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestAMissingKafkaTopicSparesOthers(t *testing.T) {
 	t.Parallel()
 	s, kafka := start(t, 1), sides.Kafka(t)
@@ -205,10 +222,12 @@ func TestPublishersAreRefusedAtTheLimit(t *testing.T) {
 		taken++
 		return true
 	}
+	watchdog := kit.Connect(t, s.Nodes[0].MQTT, mqtt.Connect{CleanStart: true})
+	watchdog.Expect("PUBACK", instructed("out/a", "alarm", "delay=1h", "timer=w"))
 	kit.Await(t, "a refusal", func() bool { return !takes() })
 	kit.Publish(t, c, "elsewhere", "passes", 1, false)
-	watchdog := kit.Connect(t, s.Nodes[0].MQTT, mqtt.Connect{CleanStart: true})
 	watchdog.Expect("PUBACK 97", instructed("out/a", "later", "delay=1h"))
+	watchdog.Expect("PUBACK 97", instructed("out/a", "new", "delay=0s", "timer=other"))
 	for _, m := range []*mqtt.Publish{instructed("out/a", "alarm", "delay=1h", "timer=w"), instructed("out/a", "", "cancel=w")} {
 		if ack := watchdog.Expect("PUBACK", m).(*mqtt.Puback); ack.Code.Failed() {
 			t.Errorf("a watchdog is refused with %v", ack.Code)
