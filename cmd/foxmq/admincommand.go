@@ -25,7 +25,6 @@ type adminAccess struct {
 	warnings io.Writer    // receives warnings; if nil, they are dropped
 }
 
-// client returns a client for the admin listener at an address.
 func (a adminAccess) client(addr string) *adminClient {
 	return &adminClient{adminAccess: a, addr: addr}
 }

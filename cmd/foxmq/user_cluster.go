@@ -44,7 +44,6 @@ func orCluster(cmd *cobra.Command, ask adminFunc, fileFlags ...string) *cobra.Co
 	return cmd
 }
 
-// addClusterUser sends the request of "user add --cluster".
 func addClusterUser(cmd *cobra.Command, node *adminClient, name, hash string) error {
 	return sendUser(cmd, node, http.MethodPost, usersPath, admin.User{Name: name, Hash: hash}, "added")
 }
@@ -92,7 +91,6 @@ func removeClusterUser(cmd *cobra.Command, node *adminClient, args []string) err
 	return nil
 }
 
-// listClusterUsers returns the function that runs "user list --cluster".
 func listClusterUsers(asJSON *bool) adminFunc {
 	return func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		all, err := clusterUsers(cmd.Context(), node)

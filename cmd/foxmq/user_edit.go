@@ -10,7 +10,6 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// usersFile adds the flag for the path of the users file.
 func usersFile(cmd *cobra.Command, path *string) *cobra.Command {
 	cmd.Flags().StringVarP(path, "file", "f", "foxmq.d/users.toml", "`file` with the users")
 	return cmd

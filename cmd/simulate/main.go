@@ -77,7 +77,6 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	return o.single(s, out)
 }
 
-// scenario returns the scenario that the flags select for a seed.
 func (o *options) scenario(seed uint64) (s sim.Scenario, err error) {
 	switch {
 	case o.replay != "":

@@ -34,7 +34,6 @@ func (s *Server) As(c Caller) http.Handler {
 	})
 }
 
-// routeOf returns the route of a request, or nil.
 func (s *Server) routeOf(r *http.Request) *route {
 	h, _ := s.mux.Handler(r)
 	m, _ := h.(routeHandler)

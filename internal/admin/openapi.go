@@ -27,7 +27,6 @@ func (s *Server) apiRoutes() []route {
 	}
 }
 
-// openAPI describes the routes.
 func (s *Server) openAPI() (object, error) {
 	var d describer
 	paths, tags := map[string]object{}, []object{}

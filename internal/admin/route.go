@@ -117,7 +117,6 @@ func routesIf(there bool, routes ...route) []route {
 	return routes
 }
 
-// changes reports whether the route changes something.
 func (rt *route) changes() bool { return !strings.HasPrefix(rt.pattern, "GET ") }
 
 const (

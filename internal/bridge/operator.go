@@ -80,7 +80,6 @@ func (b *Bridges) Config() string {
 	return strings.Join(tables, "\n")
 }
 
-// lookUp returns the present state of a bridge.
 func (b *Bridges) lookUp(ctx context.Context, name string) (*replica.Bridge, error) {
 	if err := b.catchUp(ctx); err != nil {
 		return nil, err

@@ -90,7 +90,6 @@ func (q *request) wantClaims(p *mqtt.Subscribe) {
 	}
 }
 
-// readLease returns the lease of the claims in a SUBSCRIBE.
 func (c *client) readLease(p *mqtt.Subscribe) (lease replica.Lease, err error) {
 	for name, value := range p.UserProperties.All() {
 		if name != replica.LeaseProperty {

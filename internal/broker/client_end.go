@@ -140,7 +140,6 @@ func (c *client) submitEnd(publishWill bool) bool {
 	return stream.TrySubmit(c.streamKey, cmd, token) == nil || stream.Submit(c.broker.quit, c.streamKey, cmd, token) == nil
 }
 
-// endCommand builds the End command of the connection.
 func (c *client) endCommand(publishWill bool) *replica.End {
 	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: c.endedByClient(), Closure: c.closure()}
 	if expiry := c.input.lastExpiry; expiry != nil {

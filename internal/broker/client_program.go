@@ -142,7 +142,6 @@ func reportOrdered(f *trackedPublish, r *replica.Result) {
 	}
 }
 
-// codeOfOutcome returns the reason code for the outcome of a publish.
 func codeOfOutcome(outcome replica.Outcome) mqtt.ReasonCode {
 	switch outcome {
 	case replica.Applied, replica.Repeated:

@@ -45,7 +45,6 @@ func (h *handshake) submitConnect(cmd *replica.Connect) {
 	}
 }
 
-// willMessage converts the will in CONNECT to a message.
 func willMessage(w *mqtt.Will) *replica.Message {
 	return &replica.Message{
 		Topic:      w.Topic,

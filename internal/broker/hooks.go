@@ -114,7 +114,6 @@ func (c *client) callPublishHook(m *replica.Message) error {
 	return nil
 }
 
-// callWillHook calls the publish hook for the client's will.
 func (h *handshake) callWillHook(m *replica.Message) error {
 	if err := h.client.callPublishHook(m); err != nil {
 		code, err := refusalOf(err, publishRefusals)

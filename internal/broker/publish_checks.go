@@ -80,7 +80,6 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 	return nil
 }
 
-// topicWithinLimits reports whether a topic name or filter is within the limits.
 func (b *Broker) topicWithinLimits(s string) bool {
 	limits := b.limits.Load()
 	return len(s) <= limits.MaxTopicLength && // a topic has at most len(s)+1 levels, so short topics need no counting

@@ -74,7 +74,6 @@ func (c *client) readInstructions(m *replica.Message) (*instructed, error) {
 	return in, err
 }
 
-// readTopic reads a topic form.
 func (in *instructed) readTopic(m *replica.Message) error {
 	name, first := strings.CutPrefix(m.Topic, topic.FirstPrefix)
 	switch {
@@ -89,7 +88,6 @@ func (in *instructed) readTopic(m *replica.Message) error {
 	return in.readProperty(replica.IfProperty, "absent")
 }
 
-// readProperty reads a user property that is an instruction.
 func (in *instructed) readProperty(name, value string) error {
 	switch name {
 	case replica.IfProperty:

@@ -44,7 +44,6 @@ type update struct {
 	order, retain bool
 }
 
-// isWatch reports whether a filter is that of a watch.
 func isWatch(filter string) bool {
 	return strings.HasPrefix(filter, topic.HolderPrefix) || strings.HasPrefix(filter, topic.PresencePrefix)
 }

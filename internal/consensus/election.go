@@ -33,7 +33,6 @@ const (
 	notFamous
 )
 
-// reset starts the election of a round.
 func (l *election) reset(round uint64) {
 	for m := range l.first {
 		l.first[m] = l.first[m][:0]

@@ -86,7 +86,6 @@ func (s *slab) row(h handle, kind int) []handle {
 // parents returns the links of a vertex, in the event's order.
 func (s *slab) parents(h handle) []handle { return s.row(h, parentsRow)[:s.vertices[h].parents] }
 
-// addParent links a vertex to a parent.
 func (s *slab) addParent(h, parent handle) {
 	v := &s.vertices[h]
 	s.row(h, parentsRow)[v.parents] = parent

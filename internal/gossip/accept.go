@@ -84,7 +84,6 @@ func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) (*link, error) 
 // linger waits until the peer closes the connection, but no longer than Config.HandshakeTimeout.
 func (t *Transport) linger(conn *quic.Conn) { pace.Sleep(conn.Context(), t.cfg.HandshakeTimeout) }
 
-// setHelloDeadline sets the deadline for the hellos on a stream.
 func (t *Transport) setHelloDeadline(stream *quic.Stream) {
 	_ = stream.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
 }

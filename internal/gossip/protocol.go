@@ -55,7 +55,6 @@ func (p *peer) closeIfTooOld() {
 // isTooOld reports whether the release at the other end of l does not support the cluster's machine level.
 func (t *Transport) isTooOld(l *link) bool { return t.raised.Load() && l.protocol < 3 }
 
-// protocolOf returns the number of a connection's protocol.
 func protocolOf(conn *quic.Conn) int {
 	return 4 - slices.Index(protocols, conn.ConnectionState().TLS.NegotiatedProtocol)
 }

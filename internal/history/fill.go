@@ -173,7 +173,6 @@ func (f *Filler) peers() []int {
 	return peers
 }
 
-// addFetched adds a fetched segment.
 func (s *Store) addFetched(g *segment) error {
 	edge, err := g.tree(g.first, nil)
 	if err != nil {

@@ -278,5 +278,4 @@ func unique(names []string) []string {
 	return all
 }
 
-// selfSignedFile returns the file name of a node's self-signed certificate.
 func selfSignedFile(node int) string { return fmt.Sprintf("key_%d.crt", node) }

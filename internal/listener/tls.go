@@ -203,7 +203,6 @@ func (t *permit) acquire() error {
 	return nil
 }
 
-// waitContext returns the context for one wait.
 func (t *permit) waitContext() (ctx context.Context) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -73,7 +73,6 @@ func PropertyValues(name string) int {
 	return 1
 }
 
-// appendValue appends the value of a property of that kind.
 func appendValue(dst []byte, kind propertyKind, words []string) ([]byte, error) {
 	switch kind &= kindMask; kind {
 	case kindBinary, kindText, kindPair:

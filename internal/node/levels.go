@@ -178,7 +178,6 @@ func newRise(next uint64, promises []*event.LevelPromise) *replica.Rise {
 	return rise
 }
 
-// withoutPromise returns the members that did not promise.
 func withoutPromise(promises []*event.LevelPromise) (members []int) {
 	for member, w := range promises {
 		if w == nil {
@@ -188,7 +187,6 @@ func withoutPromise(promises []*event.LevelPromise) (members []int) {
 	return members
 }
 
-// promiseOf returns a member's promise, or nil.
 func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int64) *event.LevelPromise {
 	var w *event.LevelPromise
 	var err error

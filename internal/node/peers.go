@@ -84,7 +84,6 @@ func (r *PeerSet) Serve(ctx context.Context, peer int, request []byte, answer io
 	}
 }
 
-// memberField returns a log field with the peer's member number.
 func (n *Node) memberField(peer int) zap.Field {
 	if peers := n.peerSet.Load().Peers; peer < len(peers) {
 		return zap.Int("member", peers[peer].Number)

@@ -68,7 +68,6 @@ func (c *changes) forget(k *recordState) {
 	k.changeIndex = 0
 }
 
-// reset forgets all changes.
 func (c *changes) reset() {
 	for _, r := range *c {
 		r.tracked().changeIndex = 0

@@ -37,7 +37,6 @@ func (m *Machine) addCursor(c *cursor) {
 	m.changes.touch(c)
 }
 
-// dropCursor removes the subscription's cursor, if it has one.
 func (m *Machine) dropCursor(h *storedSubscription) {
 	c, s := h.cursor, h.session
 	if c == nil {

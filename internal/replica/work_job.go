@@ -142,7 +142,6 @@ func (m *Machine) queueJob(j *job) {
 	m.work.wake(j.lane)
 }
 
-// giveJob assigns a job to a session.
 func (m *Machine) giveJob(j *job, s *session, number uint64) {
 	j.holder, j.number = s, number
 	j.lane.assigned[j] = struct{}{}
@@ -202,7 +201,6 @@ func (m *Machine) requeue(j *job, failed bool) {
 	m.queueJob(j)
 }
 
-// acknowledgeJobs applies an Ack to the session's jobs.
 func (m *Machine) acknowledgeJobs(s *session, a *Ack) {
 	for _, number := range a.Refused {
 		if j := s.work.jobs[number]; j != nil {

@@ -154,7 +154,6 @@ func (c *checker) persist(l *nodeRecord, e *event.Event) {
 	}
 }
 
-// create records that a node has made an event.
 func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	e := f.event
 	if e.Seq != l.own+1 {

@@ -144,7 +144,6 @@ func (c *checker) timeInRange(f *eventInfo, t int64) {
 	}
 }
 
-// recordStale records that an event is stale for a node.
 func (c *checker) recordStale(l *nodeRecord, e *event.Event) {
 	f := c.events[e.ID()]
 	if f == nil {

@@ -58,7 +58,6 @@ func (c *clock) at(now int64) int64 {
 // clock returns the time by the node's clock.
 func (h *host) clock() int64 { return h.localClock.at(h.w.now) }
 
-// scheduleClock schedules the faults of the node's clock.
 func (h *host) scheduleClock() {
 	if h.w.sc.Steps {
 		h.w.after(h.w.between(0, 100*h.w.sc.Delay), h.stepClock)

@@ -48,7 +48,6 @@ func (w *World) repeatUnderLoad(do func()) {
 	})
 }
 
-// mayCrash reports whether one more node may crash.
 func (w *World) mayCrash() bool {
 	down := 0
 	for _, l := range w.check.logs {
@@ -80,7 +79,6 @@ func (h *host) crashAndRestart() {
 	h.returnAfter(away)
 }
 
-// damageDisk damages the disk as the scenario says.
 func (h *host) damageDisk() {
 	switch h.w.sc.Fate {
 	case PowerLost:

@@ -20,7 +20,6 @@ const (
 	failing = 0.1
 )
 
-// newDisk returns an empty disk.
 func (h *host) newDisk() disk {
 	h.disks++
 	return newDisk(&h.w.sc, h.w.sc.Seed<<16+uint64(h.index)<<8+h.disks)

@@ -116,7 +116,6 @@ func (h *host) apply() {
 	h.reportSnapshot(r.Number)
 }
 
-// crash ends the process.
 func (h *host) crash() {
 	h.crashed, h.returns = true, false // the caller may still schedule a restart
 	h.stuck, h.flushing, h.paused, h.fetching, h.held = false, false, false, false, nil

@@ -45,7 +45,6 @@ var sites = map[Layout][][]float64{
 	Remote: {{1, 500}, {500, 1}},
 }
 
-// site returns the site of a member.
 func (l Layout) site(member, members int) int {
 	if l == Remote {
 		return (member + 1) / members // only the last member is at site 1
@@ -68,7 +67,6 @@ type packet struct {
 	lost    bool  // it was dropped with its queue
 }
 
-// newLinks returns the links of a scenario, from and to each member.
 func newLinks(sc *Scenario) [][]link {
 	n := sc.Members
 	links := make([][]link, n)

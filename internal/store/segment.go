@@ -37,7 +37,6 @@ type CorruptError struct {
 	What    string // describes the damage
 }
 
-// isCorrupt reports whether an error wraps a *CorruptError.
 func isCorrupt(err error) bool {
 	_, ok := errors.AsType[*CorruptError](err)
 	return ok

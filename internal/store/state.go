@@ -67,7 +67,6 @@ func createState(path string) (*state, error) {
 	return s, nil
 }
 
-// openState opens an existing state file.
 func openState(path string, readOnly bool) (*state, error) {
 	s := &state{path: path}
 	info, err := os.Stat(path)
@@ -262,7 +261,6 @@ func (s *state) write(tx *bbolt.Tx, changes []change) (records uint64, err error
 	return records, nil
 }
 
-// size returns the size of the file in bytes.
 func (s *state) size() int64 {
 	info, err := os.Stat(s.path)
 	if err != nil {

@@ -141,7 +141,6 @@ func (r *loginQueue) giveUp(t ticket, from netip.Addr) {
 	}
 }
 
-// remove removes a waiting login.
 func (r *loginQueue) remove(t ticket, from netip.Addr) {
 	l := r.lines[from]
 	at := slices.Index(l.waiting, t)
@@ -161,7 +160,6 @@ func (r *loginQueue) uncount(from netip.Addr) {
 	}
 }
 
-// waiting returns the number of waiting logins.
 func (r *loginQueue) waiting() (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -93,7 +93,6 @@ func New(t testing.TB, config Config) *Cluster {
 	return c
 }
 
-// makeDir makes the configuration directory.
 func (c *Cluster) makeDir() {
 	c.t.Helper()
 	if !c.config.Keep {

@@ -71,7 +71,6 @@ type check struct {
 // maxSubjects is how many problems of one kind a node lists. One more entry says how many are left out.
 const maxSubjects = 20
 
-// all returns the problems of all kinds.
 func (l *check) all() []inspect.Problem {
 	for i := range kinds {
 		l.kind, l.first, l.unnamed = &kinds[i], len(l.found), 0

@@ -113,7 +113,6 @@ type column struct {
 	index []int // for reflect.Value.FieldByIndexErr
 }
 
-// metric returns the metric for a value of the column's field.
 func (c column) metric(v reflect.Value, labels []string) prometheus.Metric {
 	if h, ok := v.Interface().(histogram.Histogram); ok {
 		return prometheus.MustNewConstHistogram(c.desc, h.Count(), h.Seconds, h.Cumulative(), labels...)

@@ -24,7 +24,6 @@ import (
 // While records wait for a missing or forbidden topic, the position cannot move. Each topic that is written to then gets the metadata
 // "POSITION LAST RULES", where LAST is the ID of the last record written to that topic, and RULES is Bridge.RulesHash.
 
-// loadPosition reads the newest position.
 func (c *conn) loadPosition(ctx context.Context) error {
 	request := kmsg.NewPtrOffsetFetchRequest()
 	request.Group, request.RequireStable = c.id, true

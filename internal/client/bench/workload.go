@@ -66,7 +66,6 @@ func (w *Workload) filter(prefix string, i int) string {
 // rest, so that every message goes from one node to another if there are several.
 func publisherAt(addrs []string, i int) string { return addrs[i%max(1, len(addrs)/2)] }
 
-// subscriberAt returns the address for subscriber i.
 func subscriberAt(addrs []string, i int) string {
 	others := addrs[len(addrs)/2:]
 	return others[i%len(others)]

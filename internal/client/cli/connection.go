@@ -174,7 +174,6 @@ var versions = map[string]mqtt.Version{
 	"mqttv5": mqtt.V5, "5": mqtt.V5, "mqttv311": mqtt.V311, "311": mqtt.V311, "mqttv31": mqtt.V31, "31": mqtt.V31,
 }
 
-// options returns the client options that the flags ask for.
 func (c *Connection) options(resume bool) (client.Options, error) {
 	s := &c.settings
 	if s.Keep && s.ID == "" {

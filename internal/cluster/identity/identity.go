@@ -136,7 +136,6 @@ func loadKey(cfg *Config, book *addressbook.Book) (key *ecdsa.PrivateKey, source
 	return key, source, err
 }
 
-// mustBeFile returns an error if the path is a directory.
 func mustBeFile(path string) error {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return refuse("put the file there; Docker creates a directory if the file to mount is missing",
@@ -208,7 +207,6 @@ type Config struct {
 
 func (c *Config) file(name string) string { return filepath.Join(c.Dir, name) }
 
-// nodeDataDir returns the directory for the data of the node with that number.
 func (c *Config) nodeDataDir(node int) string {
 	if c.DataDir != "" {
 		return c.DataDir

@@ -13,7 +13,6 @@ type arrival struct {
 	from  int
 }
 
-// receiveEvents takes the events of a message.
 func (d *Driver) receiveEvents(from int, events []*event.Event) {
 	before := d.changes
 	d.detectLostEvents(events)

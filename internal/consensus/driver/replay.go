@@ -121,7 +121,6 @@ func (d *Driver) Replay(events []*event.Event, now int64) {
 	}
 }
 
-// addFromLog adds an event from the log to the window.
 func (d *Driver) addFromLog(e *event.Event) *vertex {
 	v := d.admit(e)
 	d.echo(e.Creator, v.own)

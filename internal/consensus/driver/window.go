@@ -418,7 +418,6 @@ func (s *members) add(i int)      { s[i/64] |= 1 << (i % 64) }
 func (s *members) remove(i int)   { s[i/64] &^= 1 << (i % 64) }
 func (s *members) has(i int) bool { return s[i/64]&(1<<(i%64)) != 0 }
 
-// count returns the size of the set.
 func (s *members) count() int {
 	n := 0
 	for _, w := range s {

@@ -36,7 +36,6 @@ func (e *Event) Seal(domain Domain) error {
 	return nil
 }
 
-// hashID hashes a canonical encoding.
 func hashID(domain Domain, hashed []byte) ID {
 	h := sha256.New()
 	h.Write(domain[:])

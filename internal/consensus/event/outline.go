@@ -11,7 +11,6 @@ import "encoding/binary"
 // MaxOutlinePayload bounds the payload of an outline in bytes. A larger event would gain little.
 const MaxOutlinePayload = 2 << 10
 
-// appendOutline appends the outline of a sealed event.
 func (e *Event) appendOutline(dst []byte) []byte {
 	for _, n := range [...]uint64{uint64(e.Creator), e.Seq, e.BirthRound, uint64(len(e.Parents))} {
 		dst = binary.AppendUvarint(dst, n)
@@ -24,7 +23,6 @@ func (e *Event) appendOutline(dst []byte) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(e.Payload))), e.Payload...)
 }
 
-// decodeOutline is like Decode, for an outline.
 func decodeOutline(b []byte, _ Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
 	e := &Event{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint()}

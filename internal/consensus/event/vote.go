@@ -40,7 +40,6 @@ func (v *Vote) hash(domain Domain) [sha256.Size]byte {
 	return sha256.Sum256(b)
 }
 
-// append appends the wire form.
 func (v *Vote) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(v.Creator))
 	dst = binary.AppendUvarint(dst, v.Round)

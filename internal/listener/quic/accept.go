@@ -45,7 +45,6 @@ func (l *Listener) expect(connections int64) {
 	}
 }
 
-// acceptOne serves one connection.
 func (l *Listener) acceptOne() {
 	<-l.begun
 	conn, err := l.inner.Accept(context.Background())

@@ -198,7 +198,6 @@ func (l *Listener) upgrade(w http.ResponseWriter, r *http.Request) (*Conn, error
 	return newConn(conn, h.conn), nil
 }
 
-// allowsOrigin reports whether a request's origin is allowed.
 func (l *Listener) allowsOrigin(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	return len(l.config.Origins) == 0 || origin == "" ||

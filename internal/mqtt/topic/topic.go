@@ -88,7 +88,6 @@ func Match(filter, name string) bool {
 // hidden reports whether the name begins with $, so that a wildcard in the first level does not match it.
 func hidden(name string) bool { return strings.HasPrefix(name, "$") }
 
-// wild reports whether the filter begins with a wildcard.
 func wild(filter string) bool {
 	return strings.HasPrefix(filter, "+") || strings.HasPrefix(filter, "#")
 }

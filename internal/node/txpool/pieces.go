@@ -72,7 +72,6 @@ func (t *transaction) size() int {
 	return len(t.command)
 }
 
-// appendTo appends the transaction to an event's payload.
 func (t *transaction) appendTo(payload, header []byte) []byte {
 	if t.split {
 		piece := t.asPiece()

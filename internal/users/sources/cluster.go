@@ -56,7 +56,6 @@ func (clusterSource) Rights(_ context.Context, l *Login) (*Grant, error) {
 	return &Grant{Superuser: superuser, Rules: rules}, nil
 }
 
-// asksCluster reports whether the cluster is one of the sources.
 func (s *Sources) asksCluster() bool {
 	return slices.ContainsFunc(s.all(), func(m *managed) bool { return m.kind == ofCluster })
 }

@@ -175,7 +175,6 @@ func (w *work) beginOutage() {
 	}
 }
 
-// endOutage ends an outage, if there is one.
 func (w *work) endOutage() {
 	if w != nil {
 		w.mu.Lock()
