@@ -23,7 +23,8 @@ and foxmq exits with the command's code. The command cannot read from a terminal
 
 If the claim is lost, the command and the processes that it has started get SIGTERM, and after half the keep alive SIGKILL. The exit
 code is then 6. If the connection has gone silent, the cluster waits until these processes have ended. If it was closed, for example by
-a proxy, the next holder may begin while they still run. If foxmq is interrupted, it stops the command in the same way.
+a proxy, the next holder may begin while they still run. If foxmq is interrupted, it stops the command in the same way. So it
+does with processes that the command leaves running.
 
     foxmq claim leader -- ./coordinate.sh
     foxmq claim backup -W 10s -- restic backup /srv`

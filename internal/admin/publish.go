@@ -69,27 +69,27 @@ type (
 )
 
 func (l *publishList) UnmarshalJSON(text []byte) error {
-	return decodeList(text, (*[]Publish)(l), maxBulk, "%d messages: want at most %d in a request")
+	return decodeList(text, decodeJSON, (*[]Publish)(l), maxBulk, "messages")
 }
 
 func (l *conditions) UnmarshalJSON(text []byte) error {
-	return decodeList(text, (*[]string)(l), replica.MaxConditions, "%d conditions: want at most %d")
+	return decodeList(text, json.Unmarshal, (*[]string)(l), replica.MaxConditions, "conditions")
 }
 
 // decodeList counts the elements first, so that a list that is too long is refused before memory is allocated for it.
-func decodeList(text []byte, into any, most int, tooMany string) error {
+func decodeList(text []byte, decode func([]byte, any) error, into any, most int, what string) error {
 	var count []struct{}
-	if json.Unmarshal(text, &count); len(count) > most { //nolint:errcheck // decodeJSON below reports the error
-		return fmt.Errorf(tooMany, len(count), most)
+	if json.Unmarshal(text, &count); len(count) > most { //nolint:errcheck // decode below reports the error
+		return fmt.Errorf("%d %s: want at most %d", len(count), what, most)
 	}
-	return decodeJSON(text, into)
+	return decode(text, into)
 }
 
 func (s *Server) publishRoutes() []route {
 	return routesIf(s.cfg.Dial != nil,
 		operation("POST /v1/publish", tokens.Publisher, "Publish a message, and answer when it is ordered", s.publish),
 		operation("POST /v1/publish/bulk", tokens.Publisher,
-			"Publish up to 10,000 messages in the order of the list; if one is malformed, none is published, but a bad condition, ID or timer fails alone", s.publishBulk),
+			"Publish up to 10,000 messages in the order of the list; if one is malformed, none is published; one that the broker refuses fails alone", s.publishBulk),
 	)
 }
 

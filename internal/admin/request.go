@@ -31,7 +31,8 @@ const (
 
 // limitLargeBodies makes a request with a large body wait until it may be read. Call the returned function when the request is answered.
 func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done func()) {
-	if r.Method == http.MethodGet || r.ContentLength >= 0 && r.ContentLength <= largeBody { // a GET reads no body, and may last for ever
+	bodiless := r.Method == http.MethodGet || r.Method == http.MethodHead // these routes read no body, and may last for ever
+	if bodiless || r.ContentLength >= 0 && r.ContentLength <= largeBody {
 		return func() {}
 	}
 	s.large <- struct{}{}

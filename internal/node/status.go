@@ -40,7 +40,7 @@ type Status struct {
 
 	StaleEvents   uint64         `json:"stale_events"`          // own events that will never be ordered
 	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature
-	Dropped       uint64         `json:"dropped"`               // events that the driver refused or dropped because of a limit
+	Dropped       uint64         `json:"dropped"`               // events that the driver refused or dropped
 	Disputes      uint64         `json:"disputes"`              // how often a vote showed that members' states differ
 	Double        uint64         `json:"double"`                // number of an event that another process signed with this node's key; 0: none
 	Disk          string         `json:"disk"`                  // why nothing can be written; empty: no problem

@@ -27,6 +27,7 @@ func TestAgreement(t *testing.T) {
 	bulk := b.expect("POST /v1/publish/bulk", `[{"topic": "a"}, {"topic": "a", "if": ["perhaps"]}, {"topic": "a"}]`, 200, "want absent")
 	equal(t, "the messages around a refused one", strings.Count(string(bulk), `"index"`), 2)
 	b.expect("POST /v1/publish", `{"topic": "bid", "if": [""`+strings.Repeat(`, ""`, 16)+"]}", 400, "17 conditions")
+	b.expect("POST /v1/publish", `{"topic": "bid", "if": "absent"}`, 400, "if cannot be")
 	b.expect("POST /v1/publish", `{"topic": "bid", "delay": "soon"}`, 400, "delay: want")
 	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/$foxmq/durable/a", "payload": "free"}`, 400, "reserved for programs")
 	b.expect("POST /v1/publish", `{"topic": "$foxmq/delay/0/a"}`, 200, "")

@@ -24,7 +24,7 @@ var metrics = []metric{
 	{"Node.OrderLatency", "order_latency_seconds", "Time from the submission of a transaction on this node until it was applied here."},
 	{"Node.StaleEvents", "node_stale_events_total", "Events of this node that came too late to be ordered; their transactions are submitted again."},
 	{"Node.BadSignatures", "node_bad_signatures_total", "Events and votes refused because of a bad signature."},
-	{"Node.Dropped", "node_dropped_events_total", "Events refused or dropped because of a limit."},
+	{"Node.Dropped", "node_dropped_events_total", "Events refused or dropped because of a limit or a second signature."},
 
 	{"Node.Disputes", "node_disputes_total", "Votes in which members disagreed about the replicated state."},
 	{"Node.Double", "node_double_event", "Sequence number of an event that another process signed with this node's key; 0 if there is none."},
