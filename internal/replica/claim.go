@@ -65,6 +65,7 @@ type claimant struct {
 	client, user string
 	conn         Conn // zero once its node has reported closing the connection (see Closure), or has died, restarted or left
 	connected    bool
+	peak         int32              // of the map tickets, for container.Delete
 	tickets      map[string]*ticket // by name
 }
 
@@ -248,7 +249,7 @@ func (m *Machine) removeTicket(t *ticket) {
 	}
 	l.length--
 	m.claims.tickets--
-	delete(c.tickets, l.name())
+	c.tickets = container.Delete(c.tickets, l.name(), &c.peak)
 	m.changes.drop(t)
 	m.chargeClaims(c, -1)
 	if len(c.tickets) == 0 {

@@ -37,7 +37,7 @@ func (m *Machine) endConnections(n *node, res *Result) {
 		ended = append(ended, s)
 	}
 	for g := range groups { // once per shared subscription, as removing members one by one takes quadratic time
-		g.online = slices.DeleteFunc(g.online, func(h *storedSubscription) bool { return !h.session.connected })
+		g.online = shrunk(slices.DeleteFunc(g.online, func(h *storedSubscription) bool { return !h.session.connected }))
 	}
 	for _, s := range ended {
 		m.afterDisconnect(s, true, res)

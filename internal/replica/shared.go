@@ -64,7 +64,7 @@ func (g *group) markOnline(h *storedSubscription) {
 
 func (g *group) markOffline(h *storedSubscription) {
 	if index, found := searchJoined(g.online, h.joined); found {
-		g.online = slices.Delete(g.online, index, index+1)
+		g.online = shrunk(slices.Delete(g.online, index, index+1))
 	}
 }
 
@@ -82,7 +82,7 @@ func (all *groups) leave(h *storedSubscription) {
 	g := all.byName[h.filter]
 	index, _ := searchJoined(g.members, h.joined)
 	g.markOffline(h)
-	g.members = slices.Delete(g.members, index, index+1)
+	g.members = shrunk(slices.Delete(g.members, index, index+1))
 	if index < g.next {
 		g.next--
 	}

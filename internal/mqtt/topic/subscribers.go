@@ -1,6 +1,9 @@
 package topic
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // subscribers holds the subscribers (keys) of one filter, each with its value, in a deterministic order.
 type subscribers[K comparable, V any] struct {
@@ -72,6 +75,8 @@ func (s *subscribers[K, V]) remove(key K) bool {
 	}
 	if last == 0 {
 		*s = subscribers[K, V]{}
+	} else if 3*last < cap(s.list) && s.index != nil { // neither shrinks by itself
+		s.list, s.index = slices.Clone(s.list), maps.Collect(maps.All(s.index))
 	}
 	return true
 }

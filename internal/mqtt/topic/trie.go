@@ -1,6 +1,10 @@
 package topic
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/foxmq/foxmq/internal/util/container"
+)
 
 // Trie holds subscriptions: a value for each pair of a filter and a key, which is the subscriber. Its zero value is
 // empty and ready.
@@ -23,6 +27,7 @@ type node[K comparable, V any] struct {
 	plus  *node[K, V]            // child that begins with the level +, or nil
 	here  subscribers[K, V]      // subscribers of the filter that ends at this node
 	below subscribers[K, V]      // subscribers of this node's filter followed by /#
+	peak  int32                  // of the map exact, for container.Delete
 }
 
 // anyBelow is the suffix of a filter that ends with the multi-level wildcard.
@@ -103,7 +108,7 @@ func (n *node[K, V]) set(level string, child *node[K, V]) {
 	case level == "+":
 		n.plus = child
 	case child == nil:
-		if delete(n.exact, level); len(n.exact) == 0 {
+		if n.exact = container.Delete(n.exact, level, &n.peak); len(n.exact) == 0 {
 			n.exact = nil
 		}
 	default:

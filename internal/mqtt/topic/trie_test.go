@@ -148,6 +148,29 @@ func TestARemovedFilterDoesNotStayInAShorterOne(t *testing.T) {
 	runtime.KeepAlive(&trie)
 }
 
+func TestATrieShrinks(t *testing.T) {
+	const stems, many = 50, 2000
+	for name, subscription := range map[string]func(stem, i int) (string, int){
+		"children":    func(stem, i int) (string, int) { return fmt.Sprint(stem, "/", i), 0 },
+		"subscribers": func(stem, i int) (string, int) { return fmt.Sprint(stem), i },
+	} {
+		var trie Trie[int, struct{}]
+		before := heap()
+		for stem := range stems {
+			for i := range many {
+				filter, key := subscription(stem, i)
+				trie.Subscribe(filter, key, struct{}{})
+			}
+			for i := 2; i < many; i++ {
+				trie.Unsubscribe(subscription(stem, i))
+			}
+		}
+		if used := heap() - before; used > 4*stems*many || trie.Len() != 2*stems {
+			t.Errorf("after many %s, %d subscriptions take %d bytes", name, trie.Len(), used)
+		}
+	}
+}
+
 // heap returns how many bytes are in use.
 func heap() int {
 	for range 2 { // for what is in a sync.Pool
