@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -227,12 +228,12 @@ func (c *Client) Request(ctx context.Context, m Message) (*Message, error) {
 }
 
 // Reply answers a Request, or a message with a response topic from another MQTT 5 client, and waits until the reply is ordered. It sets the
-// reply's Topic and CorrelationData from the request. It refuses a response topic below $foxmq/first/ or $foxmq/delay/.
+// reply's Topic and CorrelationData from the request. It refuses a response topic below $foxmq/first/, delay/ or durable/.
 func (m *Delivery) Reply(ctx context.Context, reply Message) error {
 	if m.ResponseTopic == "" {
 		return errors.New("foxmq: the message asks for no reply")
 	}
-	if topic.IsForm(m.ResponseTopic) { // the requester would bid, or set a timer, with this program's rights
+	if topic.IsForm(m.ResponseTopic) || strings.HasPrefix(m.ResponseTopic, durableID("")) { // the requester would use this program's rights
 		return fmt.Errorf("foxmq: %.100s is not a topic for replies", m.ResponseTopic)
 	}
 	reply.Topic, reply.CorrelationData = m.ResponseTopic, m.CorrelationData

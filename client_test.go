@@ -230,6 +230,26 @@ func TestAMessageComesAgainUntilItIsHandled(t *testing.T) {
 	got.expect(t, "2")
 }
 
+func TestAClosedSubscriptionCallsItsHandlerNoMore(t *testing.T) {
+	c, calls := join(t, lone.Start(t), "p"), make(chan struct{}, 9)
+	s, err := c.Subscribe(kit.Context(t), "a", func(ctx context.Context, _ *foxmq.Delivery) error {
+		calls <- struct{}{}
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 9 {
+		c.mustPublish(t, "a", "")
+	}
+	<-calls
+	s.Close()
+	if <-s.Done(); len(calls) > 0 || !errors.Is(s.Err(), foxmq.ErrClosed) {
+		t.Errorf("%d calls after Close, and then %v", len(calls), s.Err())
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	n := lone.Start(t)
 	c := join(t, n, "p")
@@ -408,7 +428,7 @@ func TestRequest(t *testing.T) {
 	if err := got.next(t).Reply(kit.Context(t), foxmq.Message{}); err == nil {
 		t.Error("a reply to what asks for none")
 	}
-	for _, to := range []string{"$foxmq/first/task", "$foxmq/delay/9/x"} {
+	for _, to := range []string{"$foxmq/first/task", "$foxmq/delay/9/x", "$foxmq/durable/d"} {
 		if _, err := c.Publish(kit.Context(t), foxmq.Message{Topic: "plain", ResponseTopic: to}); err != nil {
 			t.Fatal(err)
 		}

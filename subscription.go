@@ -236,7 +236,7 @@ func (s *Subscription) Err() error {
 // run calls the handler until the subscription ends.
 func (s *Subscription) run() {
 	var err error
-	for err == nil {
+	for err == nil && s.ctx.Err() == nil {
 		var r *client.Received
 		if r, err = s.feed.Next(s.ctx); err == nil {
 			s.deliver(r)

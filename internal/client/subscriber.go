@@ -106,7 +106,7 @@ func (s *Subscriber) run(ctx context.Context, o *Options) error {
 			return s.begin(ctx, c)
 		})
 	}
-	o.Will, o.beforeDisconnect, election.onStandby = election.will(), election.release, s.markReady
+	o.Will, o.beforeDisconnect, election.onStandby = election.will(), election.release, s.standBy
 	for {
 		if err := election.await(ctx, &s.link, s.wasGranted()); err != nil {
 			return err
@@ -135,6 +135,7 @@ func (s *Subscriber) begin(ctx context.Context, c *Client) error {
 	if !present {
 		s.gap = s.gap || s.granted && s.feed.From == "" || s.feed.Election != nil && s.feed.Election.known
 		clear(s.open)
+		clear(s.acked[:]) // a new session uses the same packet ids again
 	}
 	s.mu.Unlock()
 	if len(s.feed.Filters) > 0 {
@@ -315,6 +316,12 @@ func (s *Subscriber) skipsKnown(c *Client, p *mqtt.Publish) bool {
 		return true
 	}
 	return false
+}
+
+// standBy is called when another client gets the session. That one uses up packet ids, so old ones may come back with other messages.
+func (s *Subscriber) standBy() {
+	s.reset()
+	s.markReady()
 }
 
 // reset forgets all messages after another client has used the session, since it is unknown which of them that client has processed.

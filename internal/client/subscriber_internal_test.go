@@ -25,3 +25,18 @@ func TestWhatAnEndedConnectionHasReadChangesNothing(t *testing.T) {
 		t.Errorf("message %d comes again", r.PacketID)
 	}
 }
+
+func TestAnOldPacketIDHidesNoNewMessage(t *testing.T) {
+	for name, lose := range map[string]func(*Subscriber, *Client){
+		"another holder": func(s *Subscriber, _ *Client) { s.standBy() },
+		"a new session":  func(s *Subscriber, c *Client) { _ = s.begin(t.Context(), c) },
+	} {
+		s := &Subscriber{persistent: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), ready: make(chan struct{}), open: map[uint16]*Received{}}
+		c := &Client{connack: &mqtt.Connack{}}
+		s.acked[0] = 1
+		lose(s, c)
+		if s.enqueue(t.Context(), c, &mqtt.Publish{PacketID: 1, QoS: 1, Dup: true}); s.TryNext() == nil {
+			t.Errorf("after %s, a message is taken for one that was acknowledged", name)
+		}
+	}
+}
