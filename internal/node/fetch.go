@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/codec"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -204,9 +205,9 @@ func (f *fetcher) fetchRecords(ctx context.Context, peer int, i *store.Import, r
 	defer answer.Close()
 	var refused error // set if the disk refuses a record
 	add := func(key, value []byte) error { refused = i.Add(key, value); return refused }
-	if err := checkpoint.ReadRecords(bufio.NewReaderSize(answer, 64<<10), progress, add); refused != nil {
-		// The records may come from a malicious peer and have filled the disk. If they were kept, a transfer of the same checkpoint
-		// from another peer would resume after them.
+	if err := checkpoint.ReadRecords(bufio.NewReaderSize(answer, 64<<10), progress, add); refused != nil || errors.Is(err, codec.ErrMalformed) {
+		// The records may come from a malicious peer and have filled the disk, or leave no room for the real ones. If they were
+		// kept, a transfer of the same checkpoint from another peer would resume after them.
 		return errors.Join(err, i.Discard())
 	} else if err != nil {
 		return err

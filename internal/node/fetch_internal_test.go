@@ -189,6 +189,14 @@ func TestPeerWithoutEndIsLeft(t *testing.T) {
 // TestRecordsThatTheDiskRefusesAreThrownAway: the records may come from a faulty peer and fill the disk. Another peer's transfer
 // would resume after them.
 func TestRecordsThatTheDiskRefusesAreThrownAway(t *testing.T) {
+	throwsAway(t, 9, "b", "c", "d", "a") // which should ascend
+}
+
+func TestTooManyRecordsAreThrownAway(t *testing.T) { throwsAway(t, 3, "a", "b", "c", "d") }
+
+// throwsAway checks that nothing stays of a transfer of records with these keys, of which the given number was offered.
+func throwsAway(t *testing.T, offered uint64, keys ...string) {
+	t.Helper()
 	disk, err := store.Open(store.Config{Dir: filepath.Join(t.TempDir(), "data")})
 	if err != nil {
 		t.Fatal(err)
@@ -196,7 +204,7 @@ func TestRecordsThatTheDiskRefusesAreThrownAway(t *testing.T) {
 	defer disk.Close()
 	var records bytes.Buffer
 	w := codec.NewBlockWriter(&records)
-	for _, key := range []string{"b", "c", "d", "a"} { // which should ascend
+	for _, key := range keys {
 		_ = w.Record([]byte(key), make([]byte, 4<<20)) // End returns the error
 	}
 	if err := w.End(); err != nil {
@@ -214,7 +222,7 @@ func TestRecordsThatTheDiskRefusesAreThrownAway(t *testing.T) {
 		if _, have := i.Progress(); have > 0 {
 			t.Errorf("%d records are there from the time before", have)
 		}
-		if err := n.fetcher.fetchRecords(t.Context(), 1, i, 9, &checkpoint.Position{}); err == nil {
+		if err := n.fetcher.fetchRecords(t.Context(), 1, i, offered, &checkpoint.Position{}); err == nil {
 			t.Error("they are taken")
 		}
 		i.Close()

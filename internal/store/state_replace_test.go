@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -45,5 +46,25 @@ func TestDamagedStateIsMadeAnew(t *testing.T) {
 			}
 			s.Close()
 		}
+	}
+}
+
+// A crash while the state is made anew leaves such a file.
+func TestAStateWithoutHeaderIsMadeAnew(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir)
+	put(t, s, "one", "two")
+	s.Close()
+	headless := &state{path: filepath.Join(dir, nameState)}
+	if err := errors.Join(os.Remove(headless.path), headless.open(false), headless.close()); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Open(Config{Dir: dir, First: func(record []byte) bool { return string(record) == "one" }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if got := pictureOf(t, s); fmt.Sprint(got.Log) != "[one two]" {
+		t.Errorf("got %+v", got)
 	}
 }

@@ -168,6 +168,11 @@ func (s *Store) openState() (*state, error) {
 	path := s.path(nameState)
 	if !exists(s.path(nameUnused)) || exists(s.path(nameLog)) || hasCheckpoint(path) {
 		state, err := openState(path, false)
+		if err == nil {
+			if _, err = state.readHeader(); err != nil {
+				state, err = nil, errors.Join(err, state.close())
+			}
+		}
 		if isCorrupt(err) && s.logHasAll() {
 			return s.replaceState(err)
 		}

@@ -98,6 +98,7 @@ func (f *File) open() error {
 	if f.position, f.base, err = voters.Check(o); err != nil {
 		return err
 	}
+	f.position.Epoch = notes.Number() // the votes were verified for this epoch; the number in the file is not signed
 	f.Index, f.Time, f.Records = f.position.Chain.Index, time.Unix(0, f.base.Time), o.Records
 	f.links, f.votes = notes.Links, o.Votes
 	f.progress = &checkpoint.Progress{Total: max(1, o.Records)}

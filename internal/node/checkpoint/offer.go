@@ -91,7 +91,7 @@ func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 		return nil, nil, err
 	}
 	p := &Position{Epoch: m.Epoch, Level: m.Level, Round: m.Round, Chain: m.Chain, State: m.State, Base: base.Anchor(), Tree: m.Tree}
-	if base.Round != p.Round || !v.certify(o.Votes, p) { // votes are signed for one epoch, so this checks the epoch too
+	if base.Round != p.Round || !v.certify(o.Votes, p) { // votes are signed for v.Domain; p.Epoch stays unchecked
 		return nil, nil, errors.New("checkpoint is not signed by a supermajority")
 	}
 	if base, err = base.Adopt(len(v.Keys), p.Base); err != nil {
