@@ -168,6 +168,7 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 	if err := h.callWillHook(m); err != nil {
 		return err
 	}
+	m.Detach() // from the CONNECT, which may be far longer, and is no longer counted after the login
 	h.will = &checkedWill{m, in.instructions()}
 	if in == nil {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -220,6 +221,17 @@ func TestTheStreamIsFullWhileClientsConnect(t *testing.T) {
 		k.stream.resume()
 		p.gets("PUBACK #1")
 		k.connections(1)
+	})
+}
+
+func TestAWillThatWaitsForTheStreamIsCounted(t *testing.T) {
+	play(t, usual, func(k *kit) {
+		k.stream.stall()
+		k.stream.limit(0)
+		k.join("c", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "will", Payload: make([]byte, 1<<20)} })
+		if all, err := k.broker.Holdings(); err != nil || len(all) != 1 || all[0].Held[quota.PoolIncomingBytes] < 1<<19 {
+			k.t.Errorf("%+v, %v", all, err)
+		}
 	})
 }
 

@@ -137,6 +137,20 @@ func TestAUsersRateIsThatOfAllItsConnections(t *testing.T) {
 	})
 }
 
+func TestAUsersRateOutlastsItsConnections(t *testing.T) {
+	play(t, rich(newTown("alice", "a"), &broker.UserLimits{PublishRate: 2}), func(k *kit) {
+		for _, received := range []uint64{10, 11} { // the burst, and then only the publish that reaches the limit
+			p := k.join("1", mqtt.V5, as("alice", "a"))
+			for range 10 {
+				p.publish("a", "x", 0, 0)
+			}
+			k.received(received)
+			p.hangUp()
+			k.settle()
+		}
+	})
+}
+
 func TestAUsersClientsAreLimited(t *testing.T) {
 	for v, refused := range map[mqtt.Version]string{mqtt.V311: "CONNACK 88", mqtt.V5: "CONNACK 97"} { // 3.1.1: return code 3
 		town, limits := newTown("alice", "a", "bob", "b"), &broker.UserLimits{Connections: 2}

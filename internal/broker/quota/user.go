@@ -40,7 +40,7 @@ func spend(m *pace.Meter, n, perSecond int, now int64) time.Duration {
 type User struct {
 	Account
 	user    replica.Holder // the key in Users; Account.Holder has the name that operators may see
-	open    int            // connections; guarded by Users.mu
+	open    int            // connections, with a limited rate also those that ended within burst; guarded by Users.mu
 	clients map[string]int // connections by client id, if the user has a name; guarded by Users.mu
 
 	granted Limits // the limits that the last login has set; guarded by Users.mu
@@ -110,8 +110,15 @@ func (t *Users) Leave(a *User, client string) {
 	} else {
 		delete(a.clients, client)
 	}
-	if a.open--; a.open == 0 {
-		delete(t.byUser, a.user)
+	forget := func() {
+		if a.open--; a.open == 0 {
+			delete(t.byUser, a.user)
+		}
+	}
+	if a.LimitsRate() { // the rate must outlast the connection, or each reconnect would allow another burst
+		time.AfterFunc(burst, func() { t.mu.Lock(); defer t.mu.Unlock(); forget() })
+	} else {
+		forget()
 	}
 }
 
