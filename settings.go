@@ -64,7 +64,6 @@ func (l *limits) Change(values map[string]string) error {
 	return nil
 }
 
-// configureBroker copies the broker's settings into c.
 func (o *Options) configureBroker(c *broker.Config) {
 	c.BindClientIDs = o.BindClientIDs
 	c.EMQXTopics = o.EMQXTopics

@@ -28,7 +28,6 @@ import (
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
-// openAdmin configures the admin API and opens its listener.
 func (i *instance) openAdmin() (*admin.Server, error) {
 	cfg := admin.Config{
 		Addr: i.options.AdminAddr, Network: i.machine.Network, Node: i, Logger: i.log.Named("admin"),

@@ -78,7 +78,6 @@ func (i *instance) runNode(ctx context.Context) error {
 	return i.node.Run(ctx, i.broker)
 }
 
-// openStore opens the node's data directory.
 func (i *instance) openStore() (*store.Store, error) {
 	id, log, durability := i.id, i.log, store.Flush
 	if i.options.Durability == "sync" {

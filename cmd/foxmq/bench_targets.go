@@ -125,7 +125,6 @@ func mosquittoTarget(path string) bench.Target {
 	return groupTarget(bench.Reference, start)
 }
 
-// waitListening waits until addr accepts connections.
 func waitListening(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyWithin)
 	defer cancel()

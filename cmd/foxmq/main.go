@@ -116,7 +116,6 @@ func newVersion() *cobra.Command {
 	}
 }
 
-// versionLine returns what foxmq version and --version print.
 func versionLine() string {
 	return fmt.Sprintf("foxmq %s %s/%s %s", buildinfo.Version(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 }

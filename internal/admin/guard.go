@@ -24,7 +24,6 @@ type Stats struct {
 // Stats returns the counters.
 func (s *Server) Stats() Stats { return Stats{Denied: s.denied.Load()} }
 
-// serveRequest handles every request from the network.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	caller, known := s.Identify(bearer(r))
 	switch rt := s.routeOf(r); {

@@ -373,7 +373,6 @@ func (r *Received) answer(code mqtt.ReasonCode) {
 	}
 }
 
-// subscribe sends a SUBSCRIBE and waits for the answer.
 func (s *Subscriber) subscribe(ctx context.Context, c *Client) error {
 	properties := slices.Clip(s.feed.Properties)
 	if s.feed.Senders {

@@ -120,7 +120,6 @@ func (e *Engine) decide(judges []handle) Round {
 	return r
 }
 
-// setJudges sets the judges of the latest decided round.
 func (e *Engine) setJudges(judges []handle) {
 	for _, h := range e.active {
 		e.vertices[h].judge = false

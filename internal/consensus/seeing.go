@@ -191,7 +191,6 @@ func (e *Engine) Preview(creator int, parents []event.ID) Preview {
 	return p
 }
 
-// countSeen counts the witnesses that the vertex sees.
 func (e *Engine) countSeen(h handle, p *Preview) {
 	strong := e.row(h, stronglySee)
 	for m, w := range e.row(h, firstSee) {

@@ -88,7 +88,6 @@ type Config struct {
 	StallTimeout time.Duration
 }
 
-// withDefaults returns a copy with defaults for zero limits.
 func (c Config) withDefaults() Config {
 	c.QueueMessages = cmp.Or(c.QueueMessages, 4096)
 	c.QueueBytes = cmp.Or(c.QueueBytes, 64<<20)

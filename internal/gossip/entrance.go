@@ -107,7 +107,6 @@ func (e *entrance) leave(r *capacity) {
 	r.taken--
 }
 
-// inbound returns the number of incoming connections.
 func (e *entrance) inbound() int {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -41,7 +41,6 @@ var (
 	errElsewhere = errors.New("the address book differs")
 )
 
-// serveRequests answers the requests on a link until it ends.
 func (p *peer) serveRequests(l *link) {
 	var requests sync.WaitGroup
 	defer requests.Wait()

@@ -194,7 +194,6 @@ func (d *decoder) pairs() {
 	}
 }
 
-// checkValue refuses values that are invalid for the property's kind.
 func (d *decoder) checkValue(kind propertyKind) {
 	switch p := &d.prop; {
 	case kind&kindMask == kindBit && p.number > 1:

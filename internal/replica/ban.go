@@ -65,7 +65,6 @@ func NewBanTarget(kind BanKind, value string) (BanTarget, error) {
 	return BanTarget{kind, value}, nil
 }
 
-// parsePrefix parses an address or a prefix in CIDR notation.
 func parsePrefix(s string) (netip.Prefix, error) {
 	prefix, err := netip.ParsePrefix(s)
 	if addr, notPrefix := netip.ParseAddr(s); notPrefix == nil && addr.Zone() == "" {

@@ -37,7 +37,6 @@ type sessionWork struct {
 	peak    int32           // of the map workers, for container.Delete
 }
 
-// ensureWork returns the session's sessionWork, and creates it if necessary.
 func (s *session) ensureWork() *sessionWork {
 	if s.work == nil {
 		s.work = &sessionWork{map[*lane]*worker{}, map[uint64]*job{}, map[*lane]int{}, 0}

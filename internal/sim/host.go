@@ -128,7 +128,6 @@ func (h *host) start() {
 	h.scheduleClock()
 }
 
-// connectAll connects the node to all other members.
 func (h *host) connectAll() {
 	for p := range h.w.members {
 		if p != h.index {

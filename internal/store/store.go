@@ -58,7 +58,6 @@ type Config struct {
 	Boot string
 }
 
-// withDefaults returns a copy with defaults for zero fields.
 func (c Config) withDefaults() Config {
 	c.KeepBytes = cmp.Or(c.KeepBytes, 64<<20)
 	c.ScrubInterval = cmp.Or(c.ScrubInterval, 24*time.Hour)

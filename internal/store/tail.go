@@ -95,7 +95,6 @@ func (t *Tail) explain(err error) error {
 	return err
 }
 
-// limitTails sets the maximum size of a Tail.
 func (l *Log) limitTails(bytes int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

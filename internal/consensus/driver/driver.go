@@ -181,7 +181,6 @@ const (
 	defaultMessageBytes       = 2 << 20
 )
 
-// withDefaults returns the policy with its zero fields filled in.
 func (p Policy) withDefaults() Policy {
 	p.MinInterval = cmp.Or(p.MinInterval, defaultMinInterval)
 	p.MaxInterval = cmp.Or(p.MaxInterval, defaultMaxInterval)

@@ -269,7 +269,6 @@ func (d *Driver) admit(e *event.Event) *vertex {
 	return v
 }
 
-// handleDecided processes the rounds that the engine has decided.
 func (d *Driver) handleDecided(rounds []consensus.Round) {
 	for _, r := range rounds {
 		s := r.Snapshot

@@ -79,7 +79,6 @@ func ink(n *node) string {
 	return ""
 }
 
-// legend draws the legend below the picture.
 func (d *drawing) legend() {
 	y := d.bottom() + margin + 26
 	for i, sign := range []struct {

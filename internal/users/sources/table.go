@@ -124,7 +124,6 @@ func split(file string, data []byte) (all []*table, others map[string]any, err e
 	return all, others, nil
 }
 
-// build makes the source that a table describes.
 func (t *table) build() (*managed, error) {
 	var doc struct {
 		Source []Common `toml:"source"`
