@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -228,9 +229,13 @@ func TestAWillThatWaitsForTheStreamIsCounted(t *testing.T) {
 	play(t, usual, func(k *kit) {
 		k.stream.stall()
 		k.stream.limit(0)
-		k.join("c", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "will", Payload: make([]byte, 1<<20)} })
+		var long mqtt.UserProperties
+		for range 16 {
+			long = long.Add("a", strings.Repeat("x", 60_000))
+		}
+		k.join("c", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "will", Forward: long} })
 		if all, err := k.broker.Holdings(); err != nil || len(all) != 1 || all[0].Held[quota.PoolIncomingBytes] < 1<<19 {
-			k.t.Errorf("%+v, %v", all, err)
+			k.t.Errorf("%#v, %v", all, err)
 		}
 	})
 }
