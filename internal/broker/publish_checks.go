@@ -62,7 +62,7 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 	}
 	now, size := c.broker.elapsed(), len(p.Topic)+len(p.Payload)+len(p.Forward)
 	wait := u.rate.Count(size, config.MaxPublishRate, config.MaxPublishBytes, now)
-	if wait = max(wait, c.userQuota.CountPublish(size, now)); wait == 0 {
+	if wait = max(wait, c.userQuota.CountPublish(size, now, maxThrottled)); wait == 0 {
 		u.throttledSince = 0
 		return nil
 	}

@@ -151,6 +151,17 @@ func TestAUsersRateOutlastsItsConnections(t *testing.T) {
 	})
 }
 
+func TestAPublishThatIsTooLongLocksNoUserOut(t *testing.T) {
+	play(t, rich(newTown("alice", "a"), &broker.UserLimits{PublishBytes: 100}), func(k *kit) {
+		p := k.join("1", mqtt.V5, as("alice", "a"))
+		p.publish("a", strings.Repeat("x", 10_000), 1, 1)
+		p.gets("DISCONNECT 96", "closed")
+		p = k.join("1", mqtt.V5, as("alice", "a"))
+		p.publish("a", "x", 1, 1)
+		p.gets("PUBACK #1")
+	})
+}
+
 func TestAUsersClientsAreLimited(t *testing.T) {
 	for v, refused := range map[mqtt.Version]string{mqtt.V311: "CONNACK 88", mqtt.V5: "CONNACK 97"} { // 3.1.1: return code 3
 		town, limits := newTown("alice", "a", "bob", "b"), &broker.UserLimits{Connections: 2}

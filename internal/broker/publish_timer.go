@@ -110,7 +110,7 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 
 // holdsBackTimer reports whether a publish cancels or replaces a timer. A full bridge must not refuse that, or the old timer would fire.
 func (c *client) holdsBackTimer(in *instructed) (does bool) {
-	if in != nil && in.Timer != nil && in.Timer.Name != "" && c.publisher.awaitAll() == nil {
+	if in != nil && in.Timer != nil && in.Timer.Name != "" && (in.Timer.Cancel || c.publisher.awaitAll() == nil) {
 		c.source.Pause()
 		_ = c.broker.config.State.Do(func(m *replica.Machine) { does = in.Timer.Cancel || m.HasTimer(c.routes.name, in.Timer.Name) })
 	}

@@ -55,15 +55,21 @@ func (a *User) LimitsRate() bool {
 	return limits.PublishRate != 0 || limits.PublishBytes != 0
 }
 
-// CountPublish counts a publish against the user's rates, and returns how long to pause reading from its client.
-func (a *User) CountPublish(size int, now int64) time.Duration {
+// CountPublish counts a publish against the user's rates, and returns how long to pause reading from its client. If that exceeds the
+// argument longest, the publish is not counted: its client is disconnected instead, and the debt would lock the user out.
+func (a *User) CountPublish(size int, now int64, longest time.Duration) time.Duration {
 	if !a.LimitsRate() {
 		return 0
 	}
 	limits := a.limits.Load()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.rate.Count(size, limits.PublishRate, limits.PublishBytes, now)
+	rate := a.rate
+	wait := rate.Count(size, limits.PublishRate, limits.PublishBytes, now)
+	if wait <= longest {
+		a.rate = rate
+	}
+	return wait
 }
 
 // Users holds the users that have connections. It is safe for concurrent use.
