@@ -191,19 +191,15 @@ func TestMistakesInTheFile(t *testing.T) {
 	const head = "max-inflight = 9\n\n[[source]]\ntype = 'http'\nurl = 'http://127.0.0.1:1/'\n"
 	const sql = "[[source]]\ntype = 'postgresql'\nuser-query = 'SELECT ${username}'\n"
 	for text, want := range map[string]string{
-		"[[source]]\ntype = 'jwt'\n":                                    ":2: source: type: a source of type jwt has one of secret,",
-		"[[source]]\ntype = 'jwt'\nsecret = { file = '/none' }":         ":3: source: secret: open /none",
-		"[[source]]\ntype = 'jwt'\npublic-key-file = '/none'":           ":3: source: public-key-file: open /none",
-		"[[source]]\nurl = 'x'\n":                                       ":1: source: type: want one of cluster, http",
-		"[[source]]\ntype = 'ldap'\n":                                   ":2: source: type: want one of cluster, http",
-		"[source]\ntype = 'http'\n":                                     ":1: write [[source]] above",
-		"source = [{ type = 'http' }]\n":                                ":1: write [[source]] above",
-		"[[Source]]\ntype = 'http'\n":                                   ":1: write [[source]] above",
-		head + "[[sources]]\ntype = 'http'\n":                           ":6: write [[source]] above",
-		head + "[Source.body]\na = 'b'\n":                               ":6: write [[source]] above",
-		"[[source]]\ntype = 'redis'\nserver = 'a'\nmax-requests = -1\n": ":4: source: max-requests: want a number from 1 to 1024",
-		"source = 1\n":                ":1: write [[source]] above",
-		"[[source]]\ntype = 'http'\n": ":1: source: url: want an address such as",
+		"[[source]]\ntype = 'jwt'\n":                                              ":2: source: type: a source of type jwt has one of secret,",
+		"[[source]]\ntype = 'jwt'\nsecret = { file = '/none' }":                   ":3: source: secret: open /none",
+		"[[source]]\ntype = 'jwt'\npublic-key-file = '/none'":                     ":3: source: public-key-file: open /none",
+		"[[source]]\nurl = 'x'\n":                                                 ":1: source: type: want one of cluster, http",
+		"[[source]]\ntype = 'ldap'\n":                                             ":2: source: type: want one of cluster, http",
+		"[source]\ntype = 'http'\n":                                               ":1: write [[source]] above",
+		"source = [{ type = 'http' }]\n":                                          ":1: write [[source]] above",
+		"source = 1\n":                                                            ":1: write [[source]] above",
+		"[[source]]\ntype = 'http'\n":                                             ":1: source: url: want an address such as",
 		"[[source]]\ntype = 'http'\nurl = 'http://a:b@c'\n":                       ":3: source: url: the address must not contain a password",
 		"[[source]]\ntype = 'http'\nurl = 'http://c/${user}'\n":                   ":3: source: url: the address must not contain placeholders",
 		head + "colour = 'red'\n":                                                 `:6: unknown key "source.colour"`,
@@ -231,6 +227,11 @@ func TestMistakesInTheFile(t *testing.T) {
 		sql + "password-hash-algorithm = { name = 'md5', salt-position = 'x' }\n": ":4: source: password-hash-algorithm: salt-position is neither",
 		head + "ca-file = '/none'\n":                                              ":6: source: ca-file: open /none",
 		head + "[[source]]\ntype = 'http'\nurl = 'http://[::1]'":                  `:6: source: name: another source is called "http"`,
+
+		"[[Source]]\ntype = 'http'\n":                                 ":1: write [[source]] above",
+		head + "[[sources]]\ntype = 'http'\n":                         ":6: write [[source]] above",
+		head + "[Source.body]\na = 'b'\n":                             ":6: write [[source]] above",
+		"[[source]]\ntype = 'redis'\nmax-requests = -1\nserver = 'a'": ":3: source: max-requests: want a number from 1 to 1024",
 	} {
 		if _, err := load(t, text); err == nil || !strings.Contains(err.Error(), "foxmq.toml"+want) {
 			t.Errorf("%s\ngives %v\nwant %s", text, err, want)
