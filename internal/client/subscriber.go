@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"hash/crc32"
 	"slices"
 	"sync"
 	"time"
@@ -66,7 +67,7 @@ type Subscriber struct {
 
 	// For a persistent session: messages that have arrived, but that the server may resend after a reconnect. Guarded by mu.
 	open  map[uint16]*Received // not acknowledged yet, by packet id
-	acked [2 * window]uint16   // ring buffer of the latest acknowledged packet ids; 0 marks an unused element
+	acked [2 * window]uint64   // ring buffer of the fingerprints of the latest acknowledged messages; 0 marks an unused element
 	acks  int                  // the number of acknowledgements so far
 }
 
@@ -76,10 +77,11 @@ type Received struct {
 	Sender *Sender // nil if it is unknown or was not asked for
 	Gap    bool    // messages before it may be missing
 
-	subscriber *Subscriber
-	conn       *Client // the connection to acknowledge it on, or nil; guarded by subscriber.mu
-	taken      bool    // Next has returned it; guarded by subscriber.mu
-	acked      bool    // guarded by subscriber.mu
+	subscriber  *Subscriber
+	fingerprint uint64  // set if it was put in subscriber.open
+	conn        *Client // the connection to acknowledge it on, or nil; guarded by subscriber.mu
+	taken       bool    // Next has returned it; guarded by subscriber.mu
+	acked       bool    // guarded by subscriber.mu
 }
 
 // NewSubscriber starts to connect. The caller must close the Subscriber.
@@ -260,7 +262,7 @@ func (s *Subscriber) enqueue(ctx context.Context, c *Client, p *mqtt.Publish) {
 	}
 	r := &Received{Publish: *p, subscriber: s, conn: c}
 	if s.persistent && p.QoS > 0 {
-		s.open[p.PacketID] = r
+		s.open[p.PacketID], r.fingerprint = r, fingerprint(p)
 	}
 	if s.feed.From != "" {
 		s.next.setAfter(p)
@@ -304,18 +306,22 @@ func (s *Subscriber) skipsKnown(c *Client, p *mqtt.Publish) bool {
 		c.Ack(p.PacketID, p.QoS)
 		return true
 	}
-	if !p.Dup {
-		return false
-	}
-	if r := s.open[p.PacketID]; r != nil {
+	if r := s.open[p.PacketID]; p.Dup && r != nil && r.fingerprint == fingerprint(p) {
 		r.conn = c
 		return true
 	}
-	if slices.Contains(s.acked[:], p.PacketID) {
+	if p.Dup && slices.Contains(s.acked[:], fingerprint(p)) {
 		c.Ack(p.PacketID, p.QoS)
 		return true
 	}
 	return false
+}
+
+// fingerprint identifies a message that is resent. Its packet id alone does not: another client may have used the session unnoticed.
+func fingerprint(p *mqtt.Publish) uint64 {
+	f, _ := mqtt.ParseForward(p.Forward)
+	sum := crc32.ChecksumIEEE([]byte(TakePosition(&f).String() + " " + p.Topic))
+	return uint64(p.PacketID)<<32 | uint64(crc32.Update(sum, crc32.IEEETable, p.Payload))
 }
 
 // standBy is called when another client gets the session. That one uses up packet ids, so old ones may come back with other messages.
@@ -363,7 +369,7 @@ func (r *Received) answer(code mqtt.ReasonCode) {
 	r.acked = true
 	if s.open[r.PacketID] == r {
 		delete(s.open, r.PacketID)
-		s.acked[s.acks%len(s.acked)] = r.PacketID
+		s.acked[s.acks%len(s.acked)] = r.fingerprint
 		s.acks++
 	}
 	if r.conn != nil && code.Failed() {

@@ -33,10 +33,36 @@ func TestAnOldPacketIDHidesNoNewMessage(t *testing.T) {
 	} {
 		s := &Subscriber{persistent: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), ready: make(chan struct{}), open: map[uint16]*Received{}}
 		c := &Client{connack: &mqtt.Connack{}}
-		s.acked[0] = 1
+		handle(t, s, &mqtt.Publish{PacketID: 1, QoS: 1}).Ack()
 		lose(s, c)
 		if s.enqueue(t.Context(), c, &mqtt.Publish{PacketID: 1, QoS: 1, Dup: true}); s.TryNext() == nil {
 			t.Errorf("after %s, a message is taken for one that was acknowledged", name)
+		}
+	}
+}
+
+// handle passes a message through the Subscriber on a new connection that sends nothing. It returns nil if the message is skipped.
+func handle(t *testing.T, s *Subscriber, p *mqtt.Publish) *Received {
+	c := &Client{err: ErrClosed}
+	s.adopt(c)
+	s.enqueue(t.Context(), c, p)
+	return s.TryNext()
+}
+
+func TestOnlyTheSameMessageIsSkippedWhenAPacketIDComesAgain(t *testing.T) {
+	message := func(m [3]string) *mqtt.Publish {
+		return &mqtt.Publish{PacketID: 1, QoS: 1, Dup: true, Topic: m[0], Payload: []byte(m[1]), Forward: mqtt.UserProperties{}.Add("foxmq-index", m[2])}
+	}
+	first := [3]string{"a", "x", "1"}
+	for _, second := range [][3]string{first, {"b", "x", "1"}, {"a", "y", "1"}, {"a", "x", "65536"}} {
+		for _, acked := range []bool{false, true} {
+			s := &Subscriber{persistent: true, arrived: make(chan struct{}, 1), room: make(chan struct{}, 1), open: map[uint16]*Received{}}
+			if r := handle(t, s, message(first)); acked {
+				r.Ack()
+			}
+			if skipped := handle(t, s, message(second)) == nil; skipped != (second == first) {
+				t.Errorf("%q after %q (acknowledged: %t): skipped is %t", second, first, acked, skipped)
+			}
 		}
 	}
 }
