@@ -35,10 +35,11 @@ func (c *client) onSubscribe(p *mqtt.Subscribe) error {
 		forBridge(p.Subscriptions)
 	}
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Subscriptions)), order: wantsOrder(p)}
-	q.queues = c.broker.hasQueues()
+	q.queues, q.size = c.broker.hasQueues(), len(p.UserProperties)
 	q.noteFilters(p)
 	for i := range p.Subscriptions {
 		s := &p.Subscriptions[i]
+		q.size += len(s.Filter) + entryOverhead
 		code, err := q.check(p, s)
 		if err == nil && code < 0x80 {
 			code, err = c.applySubscribeHook(s)
@@ -182,8 +183,9 @@ func (d *dispatcher) add(c *client, filter string, made subscription) (fresh, ok
 func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Filters))
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), isUnsubscribe: true, queues: c.broker.hasQueues()}
+	q.size = len(p.UserProperties)
 	for i, filter := range p.Filters {
-		filter = c.fromEMQXFilter(filter)
+		filter, q.size = c.fromEMQXFilter(filter), q.size+len(filter)+entryOverhead
 		if _, _, valid := topic.Parse(filter); !valid {
 			q.codes[i] = mqtt.TopicFilterInvalid
 			continue

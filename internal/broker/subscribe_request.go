@@ -17,6 +17,7 @@ type request struct {
 	ordered       []int             // indexes of the filters whose subscriptions the state machine keeps
 	undecided     []int             // the indexes in q.ordered that have no result yet; owned by the apply goroutine
 	unapplied     int               // commands for q.ordered that were not applied yet; owned by the apply goroutine
+	size          int               // the bytes that all filters and user properties of the packet count while it waits
 	isUnsubscribe bool              // the packet is an UNSUBSCRIBE
 	order         bool              // the user property foxmq-order asks for the position of each message
 	sender        bool              // the user property foxmq-sender asks for the publisher of each message

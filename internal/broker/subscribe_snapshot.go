@@ -87,11 +87,12 @@ type orderedChunk struct {
 
 // orderLocal submits a Tick for each chunk of the request's local subscriptions. The reader does not wait for them.
 func (c *client) orderLocal(q *request, w requestSteps) error {
-	for left := filterChunks(q.local, w.filter); len(left) > 0; left = left[1:] {
+	chunks := filterChunks(q.local, w.filter) // they keep the whole packet in memory, so each counts at least its part of that
+	for i, indexes := range chunks {
 		if err := c.awaitSnapshots(maxUnorderedSnapshots); err != nil {
 			return err
 		}
-		chunk := &orderedChunk{q, left[0], w.local, int32(w.size(left[0])), len(left) == 1}
+		chunk := &orderedChunk{q, indexes, w.local, int32(max(w.size(indexes), q.size/len(chunks))), i == len(chunks)-1}
 		c.publisher.snapshots.Add(chunk.size)
 		c.submitCommand(&replica.Tick{}, replica.Token{Owner: chunk}, int(chunk.size))
 	}

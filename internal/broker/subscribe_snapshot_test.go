@@ -143,3 +143,25 @@ func TestASnapshotThatLacksAMessageHasNoMarker(t *testing.T) {
 		})
 	})
 }
+
+func TestARequestBehindASnapshotCountsItsWholePacket(t *testing.T) {
+	long := strings.Repeat("#", 40_000)
+	for _, request := range []mqtt.Packet{
+		&mqtt.Subscribe{PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: "b"}}, UserProperties: saying("other=" + long)},
+		&mqtt.Subscribe{PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: "b"}, {Filter: long}}},
+		&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"b"}, UserProperties: saying("other=" + long)},
+		&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"b", long}},
+	} {
+		playAgreement(t, broker.Config{}, func(k *kit) {
+			p := k.join("p", mqtt.V5)
+			k.stream.stall()
+			p.snapshot(0, "a")
+			p.send(request, request, request, &mqtt.Pingreq{})
+			p.gets()
+			k.stream.resume()
+			if got := p.take(); len(got) != 6 {
+				k.t.Errorf("got %q, want five answers and the marker", got)
+			}
+		})
+	}
+}
