@@ -42,7 +42,7 @@ func (h *handshake) submitConnect(cmd *replica.Connect) {
 	c := h.client
 	c.announced.Store(true)
 	if c.broker.config.Stream.TrySubmit(h.connectKey, cmd, h.connectToken()) != nil {
-		c.backlog.add(postponed{cmd: cmd, token: h.connectToken(), size: messageSize(cmp.Or(cmd.Will, &replica.Message{}))})
+		c.backlog.add(postponed{cmd: cmd, token: h.connectToken(), size: messageSize(cmp.Or(cmd.Will, &replica.Message{})) + cmd.WillInstructions.Size()})
 	}
 }
 

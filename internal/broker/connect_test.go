@@ -1,6 +1,7 @@
 package broker_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -234,6 +235,17 @@ func TestAWillThatWaitsForTheStreamIsCounted(t *testing.T) {
 			long = long.Add("a", strings.Repeat("x", 60_000))
 		}
 		k.join("c", mqtt.V5, func(c *mqtt.Connect) { c.Will = &mqtt.Will{Topic: "will", Forward: long} })
+		if all, err := k.broker.Holdings(); err != nil || len(all) != 1 || all[0].Held[quota.PoolIncomingBytes] < 1<<19 {
+			k.t.Errorf("%#v, %v", all, err)
+		}
+	})
+}
+
+func TestTheConditionsOfAWaitingWillAreCounted(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		k.stream.stall()
+		k.stream.limit(0)
+		k.join("c", mqtt.V5, willIf("will", slices.Repeat([]string{"if=absent " + strings.Repeat("x", 60_000)}, 16)...))
 		if all, err := k.broker.Holdings(); err != nil || len(all) != 1 || all[0].Held[quota.PoolIncomingBytes] < 1<<19 {
 			k.t.Errorf("%#v, %v", all, err)
 		}
