@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 	"time"
@@ -62,7 +63,8 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 	}
 	now, size := c.broker.elapsed(), len(p.Topic)+len(p.Payload)+len(p.Forward)
 	wait := u.rate.Count(size, config.MaxPublishRate, config.MaxPublishBytes, now)
-	if wait = max(wait, c.userQuota.CountPublish(size, now, maxThrottled)); wait == 0 {
+	longest := max(0, maxThrottled-time.Duration(now-cmp.Or(u.throttledSince, now)))
+	if wait = c.userQuota.CountPublish(size, now, wait, longest); wait == 0 {
 		u.throttledSince = 0
 		return nil
 	}
@@ -70,7 +72,7 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 		u.throttledSince = now
 		c.broker.counters.heldUp.Add(1)
 	}
-	if time.Duration(now-u.throttledSince)+wait > maxThrottled {
+	if wait > longest {
 		return errTooFast
 	}
 	c.source.Pause()

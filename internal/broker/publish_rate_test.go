@@ -162,6 +162,23 @@ func TestAPublishThatIsTooLongLocksNoUserOut(t *testing.T) {
 	})
 }
 
+func TestAPublishThatEndsItsConnectionCostsItsUserNothing(t *testing.T) {
+	for ownRate, sizes := range map[int][]int{10: {5000}, 0: {3400, 5000}} { // too long for the connection's rate, or for the rest of the minute
+		config := rich(newTown("alice", "a"), &broker.UserLimits{PublishBytes: 100})
+		config.MaxPublishBytes = ownRate
+		play(t, config, func(k *kit) {
+			p, other := k.join("1", mqtt.V5, as("alice", "a"), silent), k.join("2", mqtt.V5, as("alice", "a"), silent)
+			for _, size := range sizes {
+				p.publish("a", strings.Repeat("x", size), 0, 0)
+			}
+			time.Sleep(35 * time.Second)
+			p.gets("DISCONNECT 96", "closed")
+			other.publish("a", "x", 1, 1)
+			other.gets("PUBACK #1")
+		})
+	}
+}
+
 func TestAUsersClientsAreLimited(t *testing.T) {
 	for v, refused := range map[mqtt.Version]string{mqtt.V311: "CONNACK 88", mqtt.V5: "CONNACK 97"} { // 3.1.1: return code 3
 		town, limits := newTown("alice", "a", "bob", "b"), &broker.UserLimits{Connections: 2}

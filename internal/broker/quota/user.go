@@ -55,17 +55,17 @@ func (a *User) LimitsRate() bool {
 	return limits.PublishRate != 0 || limits.PublishBytes != 0
 }
 
-// CountPublish counts a publish against the user's rates, and returns how long to pause reading from its client. If that exceeds the
-// argument longest, the publish is not counted: its client is disconnected instead, and the debt would lock the user out.
-func (a *User) CountPublish(size int, now int64, longest time.Duration) time.Duration {
+// CountPublish counts a publish against the user's rates, and returns how long to pause reading from its client, at least shortest. If
+// that exceeds longest, the publish is not counted: its client is disconnected instead, and the debt would lock the user out.
+func (a *User) CountPublish(size int, now int64, shortest, longest time.Duration) time.Duration {
 	if !a.LimitsRate() {
-		return 0
+		return shortest
 	}
 	limits := a.limits.Load()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	rate := a.rate
-	wait := rate.Count(size, limits.PublishRate, limits.PublishBytes, now)
+	wait := max(shortest, rate.Count(size, limits.PublishRate, limits.PublishBytes, now))
 	if wait <= longest {
 		a.rate = rate
 	}
