@@ -67,6 +67,7 @@ func (c *client) historyReading() (reading replica.Reading, err error) {
 	if !c.gapless.Load() {
 		return nil, nil
 	}
+	_ = c.awaitSnapshots(0) // earlier requests may still change the subscriptions; it fails only if the connection is closing
 	c.source.Pause()
 	err = c.broker.config.State.Do(func(m *replica.Machine) {
 		if reading = c.routes.reading; c.persistent {

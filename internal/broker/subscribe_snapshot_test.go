@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
@@ -164,4 +166,21 @@ func TestARequestBehindASnapshotCountsItsWholePacket(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASnapshotWaitsForTheUnsubscribeFromTheHistory(t *testing.T) {
+	playAgreement(t, broker.Config{History: history.Open(history.Config{Dir: t.TempDir(), Age: time.Hour})}, func(k *kit) {
+		p := k.join("p", mqtt.V5)
+		p.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("from=1000")})
+		p.getsUntimed("SUBACK #1 00…")
+		k.stream.stall()
+		p.snapshot(0, "other")
+		p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"a"}})
+		p.snapshot(0, "a")
+		k.settle()
+		k.stream.resume()
+		if got := strings.Join(p.take(), ", "); strings.Count(got, "$foxmq/snapshot") != 2 {
+			k.t.Errorf("got %s, want two markers", got)
+		}
+	})
 }
