@@ -223,7 +223,7 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 		u.publish.Instructions.Certify = true
 	}
 	if admit := c.broker.config.Admit; admit != nil {
-		if code, order := admit(&u.publish.Message); !order && (code != mqtt.QuotaExceeded || !c.holdsBackTimer(instructed)) {
+		if code, order := admit(&u.publish.Message); !order && (code != mqtt.QuotaExceeded || !c.holdsBackTimer(instructed, u.publish.Message.Topic)) {
 			return u.answerUnadmitted(token, code)
 		}
 	}

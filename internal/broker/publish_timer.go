@@ -108,11 +108,11 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 	return nil
 }
 
-// holdsBackTimer reports whether a publish cancels or replaces a timer. A full bridge must not refuse that, or the old timer would fire.
-func (c *client) holdsBackTimer(in *instructed) (does bool) {
+// holdsBackTimer reports whether a publish cancels a timer, or replaces one on the same topic. If a full bridge refused that, it would fire.
+func (c *client) holdsBackTimer(in *instructed, to string) (does bool) {
 	if in != nil && in.Timer != nil && in.Timer.Name != "" && (in.Timer.Cancel || c.publisher.awaitAll() == nil) {
 		c.source.Pause()
-		_ = c.broker.config.State.Do(func(m *replica.Machine) { does = in.Timer.Cancel || m.HasTimer(c.routes.name, in.Timer.Name) })
+		_ = c.broker.config.State.Do(func(m *replica.Machine) { does = in.Timer.Cancel || m.HasTimer(c.routes.name, in.Timer.Name, to) })
 	}
 	return does
 }

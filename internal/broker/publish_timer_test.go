@@ -8,6 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 )
 
@@ -72,6 +73,21 @@ func TestNamedTimers(t *testing.T) {
 		}
 		k.run(2 * time.Second)
 		sub.gets()
+	})
+}
+
+func TestAFullBridgeLetsATimerBeReplacedOnlyOnItsTopic(t *testing.T) {
+	admit := func(m *replica.Message) (mqtt.ReasonCode, bool) {
+		return mqtt.QuotaExceeded, string(m.Payload) != "full"
+	}
+	playAgreement(t, broker.Config{Admit: admit}, func(k *kit) {
+		p := k.join("p", mqtt.V5)
+		for _, payload := range []string{"room", "full"} {
+			p.instruct("$foxmq/delay/9/a", payload, 1, "timer=w")
+			p.getsUntimed("PUBACK #1 foxmq-index=…")
+		}
+		p.instruct("$foxmq/delay/0/b", "full", 1, "timer=w")
+		p.gets("PUBACK #1 97")
 	})
 }
 

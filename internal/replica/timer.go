@@ -107,10 +107,13 @@ func (l *timerLine) Before(other *timerLine) bool {
 	return a.Before(b)
 }
 
-// HasTimer reports whether a timer of this name waits in a connection's namespace.
-func (m *Machine) HasTimer(conn Conn, name string) bool {
-	s := m.members.get(conn.Node).connections[conn.Number]
-	return s != nil && s.conn == conn && m.timers.byName[timerKey{s.namespace(), name}] != nil
+// HasTimer reports whether a timer of this name and topic waits in a connection's namespace.
+func (m *Machine) HasTimer(conn Conn, name, topic string) bool {
+	if s := m.members.get(conn.Node).connections[conn.Number]; s != nil && s.conn == conn {
+		t := m.timers.byName[timerKey{s.namespace(), name}]
+		return t != nil && t.message.Topic == topic
+	}
+	return false
 }
 
 // followTimer sets or cancels a timer for a session's message, or refuses without any effect. A full work queue that refuses publishers
