@@ -626,6 +626,24 @@ func TestACertificateWithoutRoomDeletesTheEarlierOne(t *testing.T) {
 	}
 }
 
+func TestALateBirthIsCertifiedUnlessItHasOtherInstructions(t *testing.T) {
+	for in, want := range map[*replica.Instructions]replica.Outcome{
+		{Certify: true}:                              replica.Applied,
+		{Certify: true, Once: "a"}:                   replica.Stale,
+		{Certify: true, Timer: &replica.Timer{}}:     replica.Stale,
+		{Certify: true, If: []replica.Condition{{}}}: replica.Stale,
+	} {
+		w := newTown(t, level.Shares, func(*replica.Limits) {})
+		w.do(&replica.Connect{Connection: 99, ClientID: "edge"})
+		w.apply(1, &replica.Connect{Connection: 99, ClientID: "edge"})
+		birth := w.do(&replica.Publish{Connection: 99, Message: replica.Message{Topic: "spBv1.0/g/NBIRTH/e", Payload: []byte("x")}, Instructions: in}).Outcome
+		data := w.do(&replica.Publish{Connection: 99, Message: replica.Message{Topic: "spBv1.0/g/NDATA/e"}}).Outcome
+		if certified := w.Counts().Retained == 1; birth != want || data != want || certified != (want == replica.Applied) {
+			t.Errorf("%+v: birth %v, data %v, certified %t", in, birth, data, certified)
+		}
+	}
+}
+
 func TestDirectMessagesTakeNoRoomFromOthers(t *testing.T) {
 	w := newTown(t, level.Shares, func(l *replica.Limits) { l.Queue = 32 })
 	bob := w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 1000})

@@ -1,6 +1,10 @@
 package replica_test
 
-import "github.com/foxmq/foxmq/internal/replica"
+import (
+	"reflect"
+
+	"github.com/foxmq/foxmq/internal/replica"
+)
 
 // overtake notes which connection the session's has superseded, if any.
 func (o *oracle) overtake(s *oracleSession, conn replica.Conn) {
@@ -16,7 +20,7 @@ func (o *oracle) publishOvertaken(conn replica.Conn, p *replica.Publish) (outcom
 	for _, s := range o.sessions {
 		switch {
 		case s.overtaken != conn:
-		case p.Message.QoS > 0:
+		case p.Message.QoS > 0, p.Instructions != nil && !reflect.DeepEqual(*p.Instructions, replica.Instructions{Certify: true, Quiet: p.Instructions.Quiet}):
 			s.overtaken = replica.Conn{}
 		default:
 			return o.publish(&oracleSession{client: s.client, user: s.user, conn: conn}, p)

@@ -221,9 +221,9 @@ func (m *Machine) forgetOvertaken(s *session) {
 // publishOvertaken publishes a late message at QoS 0 of the superseded connection. After a late message at QoS 1 or 2, no more are
 // accepted: the client will resend that message, and later messages at QoS 0 must not be published before it.
 func (m *Machine) publishOvertaken(s *session, p *Publish, res *Result) Outcome {
-	if p.Message.QoS > 0 || p.Instructions != nil { // instructions such as conditions need a live connection
+	if in := p.Instructions; p.Message.QoS > 0 || in != nil && (!in.Certify || len(in.If) > 0 || in.Once != "" || in.Timer != nil) {
 		m.forgetOvertaken(s)
-		return Stale
+		return Stale // all instructions but Certify need a live connection
 	}
 	return m.publish(&session{client: s.client, user: s.user, anonymous: s.anonymous, account: s.account, conn: s.overtaken}, p, res)
 }
