@@ -152,3 +152,22 @@ func TestCtrlZDoesNotStopAHolder(t *testing.T) {
 		t.Errorf("SIGTSTP is not handled: %q", printed)
 	}
 }
+
+func TestReplyWarnsOfAResponseTopicThatItSkips(t *testing.T) {
+	n, ctx := lone.StartRisen(t), kit.Context(t)
+	replying, stop := context.WithCancel(ctx)
+	printed := make(chan string, 1)
+	go func() {
+		_, text := against(replying, n, "reply", "ask")
+		printed <- text
+	}()
+	for code := exitFailed; code != exitOK && ctx.Err() == nil; { // until the replier has subscribed
+		code, _ = against(ctx, n, "request", "ask", "x", "-W", "1")
+	}
+	against(ctx, n, "pub", "ask", "x", "-q", "1", "-D", "publish", "response-topic", "$delayed/1/a")
+	against(ctx, n, "request", "ask", "x")
+	stop()
+	if text := <-printed; !strings.Contains(text, `no reply to "$delayed/1/a"`) {
+		t.Errorf("foxmq reply printed %q", text)
+	}
+}

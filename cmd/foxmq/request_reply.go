@@ -93,7 +93,10 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 		}
 		p, _ := mqtt.ParseForward(m.Forward)
 		if p.ResponseTopic == "" || topic.IsForm(p.ResponseTopic) || strings.HasPrefix(p.ResponseTopic, "$delayed/") {
-			continue // the sender expects no reply, or would bid or set a timer with this user's rights
+			if p.ResponseTopic != "" { // otherwise the sender expects no reply
+				warn(cmd.ErrOrStderr(), fmt.Sprintf("no reply to %q: it could bid or set a timer with this user's rights", p.ResponseTopic))
+			}
+			continue
 		}
 		reply := m.Payload
 		if len(args) == 2 {
