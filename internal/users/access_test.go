@@ -103,7 +103,7 @@ func TestASecondSpellingDropsNoRule(t *testing.T) {
 	}
 	const secret = "[[permissions.bob.topic]]\nfilter = 'secret/#'\ndenied = ['subscribe']\n"
 	const other = "\nfilter = 'a'\nallowed = ['publish']\n"
-	for _, more := range []string{"[[permissions.bob.Topic]]" + other, "Denied = ['publish']\n", "Filter = 'a'\n"} {
+	for _, more := range []string{"[[permissions.bob.Topic]]" + other, "Denied = ['publish']\n", "Filter = 'a'\n", "exact = false\nExact = true\n"} {
 		if _, err := parsePermissions("permissions.toml", []byte(secret+more)); err == nil || !strings.Contains(err.Error(), "other capitals") {
 			t.Errorf("%q: %v", more, err)
 		}

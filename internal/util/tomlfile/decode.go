@@ -115,7 +115,7 @@ func (d *decoder) storeMap(table *node, v reflect.Value) error {
 }
 
 func (d *decoder) storeStruct(table *node, v reflect.Value) error {
-	fields := d.fieldsOf(v.Type())
+	fields, seen := d.fieldsOf(v.Type()), map[string]bool{}
 	for _, n := range table.children {
 		index, known := fields[strings.ToLower(n.name)]
 		if !known {
@@ -126,9 +126,10 @@ func (d *decoder) storeStruct(table *node, v reflect.Value) error {
 		if field.Kind() == reflect.Map && n.kind == unstable.Table && len(n.children) == 0 {
 			continue // a table without keys leaves the map nil
 		}
-		if !field.IsZero() && v.Type().FieldByIndex(index).Tag.Get("spelling") == "one" { // a second spelling would replace the first
-			return d.fail(n, fmt.Errorf("%s is also written with other capitals; write it in one way", n.name))
+		if (seen[strings.ToLower(n.name)] || !field.IsZero()) && v.Type().FieldByIndex(index).Tag.Get("spelling") == "one" {
+			return d.fail(n, fmt.Errorf("%s is also written with other capitals; write it in one way", n.name)) // it would replace the first
 		}
+		seen[strings.ToLower(n.name)] = true
 		if err := d.store(n, field); err != nil {
 			return err
 		}
