@@ -89,24 +89,23 @@ func (p paint) appendFields(dst []byte, before, between string, fields []zapcore
 		if f.Type != zapcore.SkipType {
 			dst = append(dst, before...)
 			dst = p.append(dst, dim, printable(f.Key)+between)
-			dst = append(dst, word(valueText(f))...)
+			dst = append(dst, word(fmt.Sprint(value(f)))...)
 		}
 	}
 	return dst
 }
 
-// valueText returns a field's value as text. An object with several fields is formatted as a Go map.
-func valueText(f zapcore.Field) string {
+// value returns a field's value. An object with several fields becomes a map.
+func value(f zapcore.Field) any {
 	if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
-		return err.Error()
+		return err
 	}
 	object := zapcore.NewMapObjectEncoder()
 	f.AddTo(object)
-	v, ok := object.Fields[f.Key]
-	if !ok {
-		v = object.Fields
+	if v, ok := object.Fields[f.Key]; ok {
+		return v
 	}
-	return fmt.Sprint(v)
+	return object.Fields
 }
 
 // word quotes a text that is empty or has spaces, quotes or equals signs.

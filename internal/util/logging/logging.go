@@ -26,19 +26,22 @@ type Config struct {
 
 // New returns a logger without a buffer.
 func New(c Config) *zap.Logger {
-	out := zapcore.Lock(zapcore.AddSync(c.Out))
-	return zap.New(&core{filter: c.Filter, format: formatter(c.Format, c.Colour), out: out})
+	out, format := zapcore.Lock(zapcore.AddSync(c.Out)), formatter(c.Format, c.Colour)
+	return zap.New(&core{enabled: c.Filter.any, allows: c.Filter.allows, write: func(e zapcore.Entry, fields []zapcore.Field) error {
+		_, err := out.Write(format(nil, &e, fields))
+		return err
+	}})
 }
 
 // core is an immutable zapcore.Core, safe for concurrent use.
 type core struct {
-	filter Filter
-	format format
-	out    zapcore.WriteSyncer // serializes writes
-	with   []zapcore.Field     // added to every entry
+	enabled func(zapcore.Level) bool                   // whether any target logs at this level
+	allows  func(target string, l zapcore.Level) bool  // nil: all targets are alike
+	write   func(zapcore.Entry, []zapcore.Field) error // gets the fields without credentials
+	with    []zapcore.Field                            // added to every entry
 }
 
-func (c *core) Enabled(level zapcore.Level) bool { return c.filter.any(level) }
+func (c *core) Enabled(level zapcore.Level) bool { return c.enabled(level) }
 
 func (c *core) With(fields []zapcore.Field) zapcore.Core {
 	child := *c
@@ -47,7 +50,7 @@ func (c *core) With(fields []zapcore.Field) zapcore.Core {
 }
 
 func (c *core) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.filter.allows(target(e.LoggerName), e.Level) {
+	if c.enabled(e.Level) && (c.allows == nil || c.allows(target(e.LoggerName), e.Level)) {
 		return checked.AddCore(e, c)
 	}
 	return checked
@@ -58,8 +61,7 @@ func (c *core) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	for i := range all {
 		all[i] = RedactField(all[i])
 	}
-	_, err := c.out.Write(c.format(nil, &e, all))
-	return err
+	return c.write(e, all)
 }
 
 // Sync implements zapcore.Core; there is no buffer.

@@ -115,7 +115,7 @@ func RedactField(f zapcore.Field, secrets ...string) zapcore.Field {
 		text = f.String
 	case zapcore.ErrorType, zapcore.ByteStringType, zapcore.StringerType, zapcore.ArrayMarshalerType, zapcore.ObjectMarshalerType,
 		zapcore.ReflectType:
-		text = valueText(f)
+		text = fmt.Sprint(value(f))
 	default:
 		return f
 	}

@@ -3,7 +3,6 @@ package logging
 import (
 	"context"
 	"log/slog"
-	"slices"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -17,54 +16,24 @@ func Zap(to *slog.Logger) *zap.Logger {
 	if ours, ok := to.Handler().(*toZap); ok {
 		return ours.log
 	}
-	return zap.New(&toSlog{handler: to.Handler()})
+	return zap.New(&core{
+		enabled: func(l zapcore.Level) bool { return to.Enabled(context.Background(), slogLevel(l)) },
+		write: func(e zapcore.Entry, fields []zapcore.Field) error {
+			r := slog.NewRecord(e.Time, slogLevel(e.Level), e.Message, 0)
+			r.AddAttrs(slog.String("target", target(e.LoggerName)))
+			for _, f := range fields {
+				r.AddAttrs(attr(f))
+			}
+			return to.Handler().Handle(context.Background(), r)
+		},
+	})
 }
-
-// toSlog is a zapcore.Core that writes to a slog.Handler.
-type toSlog struct {
-	handler slog.Handler
-	fields  []zapcore.Field
-}
-
-func (c *toSlog) Enabled(l zapcore.Level) bool {
-	return c.handler.Enabled(context.Background(), slogLevel(l))
-}
-
-func (c *toSlog) With(fields []zapcore.Field) zapcore.Core {
-	return &toSlog{c.handler, append(c.fields[:len(c.fields):len(c.fields)], fields...)}
-}
-
-func (c *toSlog) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
-	if c.Enabled(e.Level) {
-		return to.AddCore(e, c)
-	}
-	return to
-}
-
-func (c *toSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	r := slog.NewRecord(e.Time, slogLevel(e.Level), e.Message, 0)
-	r.AddAttrs(slog.String("target", target(e.LoggerName)))
-	for _, f := range slices.Concat(c.fields, fields) {
-		r.AddAttrs(attr(RedactField(f)))
-	}
-	return c.handler.Handle(context.Background(), r)
-}
-
-func (*toSlog) Sync() error { return nil }
 
 func attr(f zapcore.Field) slog.Attr {
-	if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
-		return slog.Any(f.Key, err)
-	}
-	object := zapcore.NewMapObjectEncoder()
-	f.AddTo(object)
-	if v, ok := object.Fields[f.Key]; ok {
-		return slog.Any(f.Key, v)
-	}
-	if len(object.Fields) == 0 {
+	if f.Type == zapcore.SkipType {
 		return slog.Attr{} // handlers skip an empty Attr
 	}
-	return slog.Any(f.Key, object.Fields)
+	return slog.Any(f.Key, value(f))
 }
 
 // slogLevel converts a zap level. The levels of zap are 1 apart, those of slog 4, and info is 0 in both.
