@@ -111,12 +111,8 @@ func refusedTwice(item *leaf.Item) bool {
 	if !strings.HasPrefix(item.Topic, replica.RefusedPrefix) {
 		return false
 	}
-	for name, value := range mqtt.UserProperties(history.Message(item).Properties).All() { // the first match is the bridge's
-		if name == replica.RefusedFrom {
-			return strings.HasPrefix(value, replica.RefusedPrefix)
-		}
-	}
-	return false
+	from := mqtt.UserProperties(history.Message(item).Properties).Get(replica.RefusedFrom) // the first match is the bridge's
+	return strings.HasPrefix(from, replica.RefusedPrefix)
 }
 
 // appendRecords appends the records that the bridge sends for one entry of the stream, sorted by RecordID.Number.

@@ -65,8 +65,8 @@ func resendingOf(p *mqtt.Publish) (r resending) {
 	r.conditional = strings.HasPrefix(p.Topic, topic.FirstPrefix)
 	if bytes.Contains(p.Forward, []byte("foxmq-")) {
 		f, _ := mqtt.ParseForward(p.Forward) // the server refuses invalid properties
-		r.conditional = r.conditional || property(f.UserProperties, "foxmq-if") != ""
-		if property(f.UserProperties, "foxmq-once") != "" {
+		r.conditional = r.conditional || f.UserProperties.Get("foxmq-if") != ""
+		if f.UserProperties.Get("foxmq-once") != "" {
 			r.conditional, r.until = true, time.Now().Add(ResendWindow)
 		}
 	}

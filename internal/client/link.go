@@ -101,7 +101,7 @@ func (l *Link) connect(ctx context.Context, o *Options) (*Client, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errNoConnack)
 	defer cancel()
 	c, err := Connect(ctx, conn, *o)
-	if err == nil && o.Agreement && property(c.connack.UserProperties, "foxmq-level") == "" {
+	if err == nil && o.Agreement && c.connack.UserProperties.Get("foxmq-level") == "" {
 		c.leave()
 		return nil, ErrNoAgreement
 	}

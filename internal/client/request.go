@@ -40,7 +40,7 @@ func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 			return refusal(mqtt.TypeSubscribe, code, ack.ReasonString, ack.UserProperties)
 		}
 	}
-	if property(p.UserProperties, "foxmq-from") != property(ack.UserProperties, "foxmq-from") {
+	if p.UserProperties.Get("foxmq-from") != ack.UserProperties.Get("foxmq-from") {
 		return ErrNoHistory
 	}
 	return nil
@@ -101,18 +101,8 @@ func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqt
 	e := &RefusedError{Packet: packet, Code: code}
 	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid {
 		e.Reason = text
-		e.Failed, e.Found = property(properties, "foxmq-failed"), TakePosition(&mqtt.Forwarded{UserProperties: properties})
-		e.First, _ = strconv.ParseUint(property(properties, "foxmq-first"), 10, 64) // 0 if the property is absent
+		e.Failed, e.Found = properties.Get("foxmq-failed"), TakePosition(&mqtt.Forwarded{UserProperties: properties})
+		e.First, _ = strconv.ParseUint(properties.Get("foxmq-first"), 10, 64) // 0 if the property is absent
 	}
 	return e
-}
-
-// property returns the value of a user property, or "".
-func property(all mqtt.UserProperties, name string) string {
-	for other, value := range all.All() {
-		if other == name {
-			return value
-		}
-	}
-	return ""
 }

@@ -268,6 +268,16 @@ func (u UserProperties) Add(name, value string) UserProperties {
 	return appendBlock(u, value)
 }
 
+// Get returns the value of the first property with this name, or "".
+func (u UserProperties) Get(name string) string {
+	for other, value := range u.All() {
+		if other == name {
+			return value
+		}
+	}
+	return ""
+}
+
 // All returns the properties in order, up to the first malformed one.
 func (u UserProperties) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {

@@ -105,12 +105,7 @@ func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, se
 
 // cluster returns the broker's cluster ID if its CONNACK had one, or "".
 func (c *conn) cluster() string {
-	for name, value := range c.client.Connack().UserProperties.All() {
-		if name == connector.ClusterProperty {
-			return value
-		}
-	}
-	return ""
+	return c.client.Connack().UserProperties.Get(connector.ClusterProperty)
 }
 
 // catchUp waits until the broker has had the chance to send more messages: all that have arrived so far are acknowledged, and after that
