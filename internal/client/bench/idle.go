@@ -1,12 +1,12 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -53,48 +53,38 @@ func watchIdle(ctx context.Context, name string, b Broker, d time.Duration) (*Id
 		return nil, ctx.Err()
 	}
 	idle := &Idleness{Target: name, Nodes: len(b.Addrs), Elapsed: time.Since(start), CPU: CPUTime(b.PIDs...) - cpu}
-	after, err := lastEvents(ctx, b.Admins)
-	if err != nil {
-		return nil, err
-	}
-	for i := range after {
-		idle.Events += after[i] - before[i]
-	}
-	return idle, nil
+	after, err := countEvents(ctx, b.Admins)
+	idle.Events = after - before
+	return idle, err
 }
 
-// awaitIdle waits until the nodes create no more events, and returns the sequence number of each node's last event. If the cluster
+// awaitIdle waits until the nodes create no more events, and returns how many they have created so far. If the cluster
 // never becomes idle, it returns after idleTimeout without an error, so that the result shows the activity.
-func awaitIdle(ctx context.Context, admins []string) ([]uint64, error) {
-	var before []uint64
-	for start := time.Now(); ; {
-		now, err := lastEvents(ctx, admins)
-		if err != nil {
-			return nil, err
-		}
-		if slices.Equal(before, now) || time.Since(start) > idleTimeout {
-			return now, nil
-		}
-		before = now
-		if !pace.Sleep(ctx, idleAfter) {
-			return nil, ctx.Err()
+func awaitIdle(ctx context.Context, admins []string) (uint64, error) {
+	start := time.Now()
+	count, err := countEvents(ctx, admins)
+	for err == nil && time.Since(start) <= idleTimeout && pace.Sleep(ctx, idleAfter) {
+		before := count
+		if count, err = countEvents(ctx, admins); count == before {
+			break
 		}
 	}
+	return count, cmp.Or(err, ctx.Err())
 }
 
-// lastEvents returns the sequence number of each node's last event.
-func lastEvents(ctx context.Context, admins []string) ([]uint64, error) {
+// countEvents returns how many events the nodes have created: the sum of their last sequence numbers.
+func countEvents(ctx context.Context, admins []string) (count uint64, _ error) {
 	if len(admins) == 0 {
-		return nil, errors.New("no admin listener to ask")
+		return 0, errors.New("no admin listener to ask")
 	}
-	all := make([]uint64, len(admins))
-	for i, addr := range admins {
-		var err error
-		if all[i], err = lastEvent(ctx, addr); err != nil {
-			return nil, fmt.Errorf("ask %s for its status: %w", addr, err)
+	for _, addr := range admins {
+		last, err := lastEvent(ctx, addr)
+		if err != nil {
+			return 0, fmt.Errorf("ask %s for its status: %w", addr, err)
 		}
+		count += last
 	}
-	return all, nil
+	return count, nil
 }
 
 // direct is an HTTP client that ignores HTTP_PROXY.

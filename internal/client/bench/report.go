@@ -98,13 +98,13 @@ func (r *Report) cells(row *row) []string {
 
 // ratio divides the row's rate by that of the Reference broker in each round, and returns the median.
 func (r *Report) ratio(row *row) string {
-	reference := r.find(row.workload.Name, Reference)
-	if reference == nil || row.workload.Rate > 0 {
+	reference := r.Results(row.workload.Name, Reference)
+	if row.workload.Rate > 0 {
 		return "-"
 	}
 	var ratios []float64
-	for i := range min(len(row.results), len(reference.results)) {
-		if rate := reference.results[i].Rate(); rate > 0 {
+	for i := range min(len(row.results), len(reference)) {
+		if rate := reference[i].Rate(); rate > 0 {
 			ratios = append(ratios, row.results[i].Rate()/rate)
 		}
 	}
