@@ -85,9 +85,6 @@ func colluding(s *Scenario, r *rand.Rand) {
 // splitAudience connects each member to one of the twins a and b (hosts that run with the same key), or rarely to both. It assigns the
 // members anew from time to time.
 func (w *World) splitAudience(a, b *host) {
-	if w.ended {
-		return
-	}
 	a.audience, b.audience = make([]bool, w.sc.Members), make([]bool, w.sc.Members)
 	for p := range w.members {
 		both := w.chance(0.1)
@@ -95,5 +92,5 @@ func (w *World) splitAudience(a, b *host) {
 		a.audience[p] = first || both
 		b.audience[p] = !first || both
 	}
-	w.after(w.between(50*w.sc.Delay, 300*w.sc.Delay), func() { w.splitAudience(a, b) })
+	w.underLoad(w.between(50*w.sc.Delay, 300*w.sc.Delay), func() { w.splitAudience(a, b) })
 }

@@ -28,7 +28,7 @@ func newPuppet(w *World, index int) *puppet {
 		held:  make(map[event.ID]*event.Event),
 		round: 1,
 	}
-	w.after(w.between(0, 20*w.sc.Delay), p.act)
+	w.underLoad(w.between(0, 20*w.sc.Delay), p.act)
 	return p
 }
 
@@ -77,9 +77,6 @@ func (p *puppet) answer(to int, want []event.ID) {
 // would never be idle.
 func (p *puppet) act() {
 	w := p.w
-	if w.ended {
-		return
-	}
 	if p.fresh || len(p.own) == 0 {
 		p.fresh = false
 		for range 1 + w.rng.IntN(2) {
@@ -89,7 +86,7 @@ func (p *puppet) act() {
 	if w.chance(0.05) && len(p.own) > 0 { // sends a withheld event late
 		p.show(pick(w.rng, p.own...))
 	}
-	w.after(w.between(w.sc.Delay/2, 4*w.sc.Delay), p.act)
+	w.underLoad(w.between(w.sc.Delay/2, 4*w.sc.Delay), p.act)
 }
 
 // show sends an event to a few, half or all of the members.

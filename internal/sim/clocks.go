@@ -60,30 +60,24 @@ func (h *host) clock() int64 { return h.localClock.at(h.w.now) }
 
 func (h *host) scheduleClock() {
 	if h.w.sc.Steps {
-		h.w.after(h.w.between(0, 100*h.w.sc.Delay), h.stepClock)
+		h.w.underLoad(h.w.between(0, 100*h.w.sc.Delay), h.stepClock)
 	}
 	if h.w.sc.Freezes {
-		h.w.after(h.w.between(0, 300*h.w.sc.Delay), h.freezeClock)
+		h.w.underLoad(h.w.between(0, 300*h.w.sc.Delay), h.freezeClock)
 	}
 }
 
 // stepClock sets the clock to another time, forwards or backwards.
 func (h *host) stepClock() {
-	if h.w.ended {
-		return
-	}
 	h.localClock.skew = h.w.between(-h.w.sc.Skew, h.w.sc.Skew+1)
 	h.handleReady()
-	h.w.after(h.w.between(20*h.w.sc.Delay, 200*h.w.sc.Delay), h.stepClock)
+	h.w.underLoad(h.w.between(20*h.w.sc.Delay, 200*h.w.sc.Delay), h.stepClock)
 }
 
 // freezeClock stops the clock for a while, and with it the node's timer. Then the clock continues from there or jumps to the
 // right time.
 func (h *host) freezeClock() {
 	w := h.w
-	if w.ended {
-		return
-	}
 	since := w.now
 	h.localClock.still = h.clock()
 	h.setTimer()
@@ -94,5 +88,5 @@ func (h *host) freezeClock() {
 		}
 		h.handleReady()
 	})
-	w.after(w.between(210*w.sc.Delay, 600*w.sc.Delay), h.freezeClock)
+	w.underLoad(w.between(210*w.sc.Delay, 600*w.sc.Delay), h.freezeClock)
 }

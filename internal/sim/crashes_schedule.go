@@ -40,11 +40,9 @@ func (w *World) scheduleCrashes() {
 
 // repeatUnderLoad calls do repeatedly, at random times, until the load ends.
 func (w *World) repeatUnderLoad(do func()) {
-	w.after(w.between(10*w.sc.Delay, 100*w.sc.Delay), func() {
-		if !w.ended {
-			do()
-			w.repeatUnderLoad(do)
-		}
+	w.underLoad(w.between(10*w.sc.Delay, 100*w.sc.Delay), func() {
+		do()
+		w.repeatUnderLoad(do)
 	})
 }
 
@@ -192,10 +190,7 @@ func (w *World) schedulePauses() {
 	if w.sc.Pause == 0 {
 		return
 	}
-	w.after(w.sc.PauseGap, func() {
-		if w.ended {
-			return
-		}
+	w.underLoad(w.sc.PauseGap, func() {
 		l := w.check.logs[w.rng.IntN(len(w.check.logs))]
 		l.host.pause()
 		w.schedulePauses()

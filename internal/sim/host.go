@@ -121,9 +121,9 @@ func (h *host) start() {
 	h.connectAll()
 	h.handleReady()
 	if h.correct {
-		h.w.after(h.w.between(0, 20*h.w.sc.Delay), h.submit)
+		h.w.underLoad(h.w.between(0, 20*h.w.sc.Delay), h.submit)
 	} else {
-		h.w.after(0, h.submit)
+		h.w.underLoad(0, h.submit)
 	}
 	h.scheduleClock()
 }

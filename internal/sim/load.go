@@ -12,15 +12,12 @@ type Load struct {
 // submit submits a transaction and schedules the next one.
 func (h *host) submit() {
 	w := h.w
-	if w.ended {
-		return
-	}
 	h.whenAwake(h.submitOne)
 	gap := int64(w.rng.ExpFloat64() * float64(w.sc.Gap))
 	if w.sc.Bursts && w.chance(0.02) {
 		gap += w.between(0, 100*w.sc.Delay)
 	}
-	w.after(gap, h.submit)
+	w.underLoad(gap, h.submit)
 }
 
 // submitOne submits one transaction, unless the node has crashed.

@@ -24,15 +24,12 @@ func (w *World) scheduleNetworkFaults() {
 		w.stalemate(0)
 	}
 	if w.sc.Episodes {
-		w.after(w.between(20*w.sc.Delay, 60*w.sc.Delay), w.partition)
+		w.underLoad(w.between(20*w.sc.Delay, 60*w.sc.Delay), w.partition)
 	}
 }
 
 // partition cuts some links for a while, and schedules itself again.
 func (w *World) partition() {
-	if w.ended {
-		return
-	}
 	cuts := w.sc.Cuts
 	if cuts == AnyCuts {
 		cuts = TwoSides + Cuts(w.rng.IntN(int(Chain)))
@@ -42,7 +39,7 @@ func (w *World) partition() {
 		w.tellCuts()
 	}
 	w.after(w.between(5*w.sc.Delay, 150*w.sc.Delay), w.heal)
-	w.after(w.between(160*w.sc.Delay, 300*w.sc.Delay), w.partition)
+	w.underLoad(w.between(160*w.sc.Delay, 300*w.sc.Delay), w.partition)
 }
 
 // randomPartition chooses a random partition of the given type. The returned function reports whether messages from one member to

@@ -118,6 +118,15 @@ func (w *World) after(ns int64, do func()) {
 	w.actions.Push(action{w.now + max(ns, 0), w.counter, do})
 }
 
+// underLoad is like after, but do does not run if the load and the faults have ended by then.
+func (w *World) underLoad(ns int64, do func()) {
+	w.after(ns, func() {
+		if !w.ended {
+			do()
+		}
+	})
+}
+
 // Run runs the scenario. The failure is nil unless an invariant was violated.
 func (w *World) Run() (Result, *Failure) {
 	w.scheduleNetworkFaults()
