@@ -57,7 +57,9 @@ type link struct {
 	mean   int64 // delay in ns without faults
 	free   int64 // when everything that is queued will be sent, in virtual time
 	queue  []*packet
-	queued int // bytes in the queue
+	queued int   // bytes in the queue
+	cut    bool  // nothing arrives
+	lag    int64 // factor by which the delay is longer than usual
 }
 
 // packet is a message in transit.

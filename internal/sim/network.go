@@ -115,22 +115,11 @@ func (n *Network) randomNetwork(r *rand.Rand) {
 // network decides when and whether a message arrives.
 type network struct {
 	w     *World
-	links [][]link  // indexed by sender, then receiver
-	cut   [][]bool  // indexed like links: true if nothing arrives
-	lag   [][]int64 // indexed like links: factor by which the delay is longer than usual
+	links [][]link // indexed by sender, then receiver
 }
 
 func newNetwork(w *World) *network {
-	n := &network{
-		w:     w,
-		links: newLinks(&w.sc),
-		cut:   make([][]bool, w.sc.Members),
-		lag:   make([][]int64, w.sc.Members),
-	}
-	for i := range n.cut {
-		n.cut[i] = make([]bool, w.sc.Members)
-		n.lag[i] = make([]int64, w.sc.Members)
-	}
+	n := &network{w: w, links: newLinks(&w.sc)}
 	for range w.sc.Slow {
 		l := &n.links[w.rng.IntN(w.sc.Members)][w.rng.IntN(w.sc.Members)]
 		l.mean *= 10
@@ -138,25 +127,32 @@ func newNetwork(w *World) *network {
 	return n
 }
 
+// eachLink calls f with every link, ordered by sender and then by receiver.
+func (n *network) eachLink(f func(from, to int, l *link)) {
+	for from, row := range n.links {
+		for to := range row {
+			f(from, to, &row[to])
+		}
+	}
+}
+
 // delay returns the random time that a message from one member to another takes.
 func (n *network) delay(from, to int) int64 {
 	mean := n.links[from][to].mean
 	spread := int64(float64(mean) * n.w.sc.Jitter)
-	return max(1000, mean-spread/2+n.w.between(0, spread+1)) * max(1, n.lag[from][to])
+	return max(1000, mean-spread/2+n.w.between(0, spread+1)) * max(1, n.links[from][to].lag)
 }
 
 // storm slows down most links from one random member, and a few others. It repeats with new choices until the faults end.
 func (n *network) storm() {
 	w := n.w
 	slow := w.rng.IntN(w.sc.Members)
-	for i := range n.lag {
-		for j := range n.lag[i] {
-			n.lag[i][j] = 1
-			if i == slow && w.chance(0.8) || w.chance(0.1) {
-				n.lag[i][j] = w.between(3, 12)
-			}
+	n.eachLink(func(from, _ int, l *link) {
+		l.lag = 1
+		if from == slow && w.chance(0.8) || w.chance(0.1) {
+			l.lag = w.between(3, 12)
 		}
-	}
+	})
 	if !w.ended {
 		w.after(w.between(3*w.sc.Delay, 20*w.sc.Delay), n.storm)
 	} else {
@@ -168,7 +164,7 @@ func (n *network) storm() {
 // the message is decided on arrival.
 func (n *network) send(from, to int, m *event.Message) {
 	w := n.w
-	if n.cut[from][to] || !w.ended && w.chance(w.sc.Loss) {
+	if n.links[from][to].cut || !w.ended && w.chance(w.sc.Loss) {
 		return
 	}
 	p, departs := &packet{}, int64(0)
@@ -182,7 +178,7 @@ func (n *network) send(from, to int, m *event.Message) {
 	}
 	life := w.members[to].life // a connection ends with the process
 	deliver := func() {
-		if life == w.members[to].life && !n.cut[from][to] && !p.lost {
+		if life == w.members[to].life && !n.links[from][to].cut && !p.lost {
 			w.deliver(from, to, m)
 		}
 	}
@@ -289,22 +285,18 @@ func (w *World) stalemate(decided uint64) {
 // because each member counts the votes that reach it first.
 func (n *network) unbalance() {
 	rng := n.w.rng
-	roles := rng.Perm(len(n.lag))
+	roles := rng.Perm(len(n.links))
 	slow, confidant := roles[0], roles[len(roles)-1]
 	far := 3 + rng.Int64N(15)
-	for i := range n.lag {
-		for j := range n.lag[i] {
-			n.lag[i][j] = 1 + rng.Int64N(3)
-			if i == slow && j != confidant {
-				n.lag[i][j] = far + rng.Int64N(5)
-			}
+	n.eachLink(func(from, to int, l *link) {
+		l.lag = 1 + rng.Int64N(3)
+		if from == slow && to != confidant {
+			l.lag = far + rng.Int64N(5)
 		}
-	}
+	})
 }
 
 // balance ends all extra delays.
 func (n *network) balance() {
-	for i := range n.lag {
-		clear(n.lag[i])
-	}
+	n.eachLink(func(_, _ int, l *link) { l.lag = 0 })
 }

@@ -73,18 +73,14 @@ func (w *World) randomPartition(cuts Cuts) func(from, to int) bool {
 
 // cutAll cuts each direction of a link for which severed returns true, and restores the others.
 func (w *World) cutAll(severed func(from, to int) bool) {
-	for from := range w.net.cut {
-		for to := range w.net.cut {
-			w.net.cut[from][to] = from != to && severed(from, to)
-		}
-	}
+	w.net.eachLink(func(from, to int, l *link) { l.cut = from != to && severed(from, to) })
 }
 
 // tellCuts reports cut links to the drivers, as a transport does.
 func (w *World) tellCuts() {
 	w.eachHost(func(h *host) {
 		for p := range w.members {
-			if p != h.index && (w.net.cut[h.index][p] || w.net.cut[p][h.index]) {
+			if p != h.index && (w.net.links[h.index][p].cut || w.net.links[p][h.index].cut) {
 				h.connect(p, false)
 			}
 		}

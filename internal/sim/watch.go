@@ -131,13 +131,11 @@ func (w *World) watchCuts() {
 		return
 	}
 	var cuts []string
-	for from, row := range w.net.cut {
-		for to, cut := range row {
-			if cut {
-				cuts = append(cuts, picture.Name(from)+">"+picture.Name(to))
-			}
+	w.net.eachLink(func(from, to int, l *link) {
+		if l.cut {
+			cuts = append(cuts, picture.Name(from)+">"+picture.Name(to))
 		}
-	}
+	})
 	if slices.Equal(cuts, w.cuts) {
 		return
 	}
