@@ -41,14 +41,9 @@ type Network struct {
 type link struct {
 	Link
 	rng     *rand.Rand
-	delayed int      // number of delayed datagrams not yet sent
-	line    []parcel // the delayed datagrams that must keep their order (no jitter), oldest first
-}
-
-// parcel is a delayed datagram.
-type parcel struct {
-	datagram []byte
-	due      time.Time
+	delayed int // number of delayed datagrams not yet sent
+	// line sends the delayed datagrams that must keep their order (no jitter). A timer for each would reorder them, which QUIC treats as loss.
+	line chan func()
 }
 
 // newNetwork opens a public address for each of n nodes and chooses private ones. It is closed when the test ends.
@@ -94,6 +89,16 @@ func (w *Network) ports() (public, private []int) {
 
 // carry relays the datagrams that arrive at a node's public address, until that socket is closed.
 func (w *Network) carry(to int) {
+	for from := range w.links {
+		line := make(chan func(), maxDelayed+1) // the last datagram may be duplicated
+		defer close(line)
+		w.links[from][to].line = line
+		w.group.Go(func() {
+			for send := range line {
+				send()
+			}
+		})
+	}
 	buf := make([]byte, 64<<10)
 	for {
 		n, source, err := w.public[to].ReadFromUDP(buf)
@@ -116,43 +121,19 @@ func (w *Network) pass(from, to int, datagram []byte) {
 			_, _ = w.public[from].WriteToUDP(datagram, w.private[to])
 			continue
 		}
-		late := slices.Clone(datagram)
-		if inOrder {
-			w.enqueue(from, to, parcel{late, time.Now().Add(delays[i])})
-			continue
-		}
-		w.group.Add(1)
-		time.AfterFunc(delays[i], func() {
-			defer w.group.Done()
+		late, due := slices.Clone(datagram), time.Now().Add(delays[i])
+		send := func() {
+			time.Sleep(time.Until(due))
 			_, _ = w.public[from].WriteToUDP(late, w.private[to])
 			w.mu.Lock()
 			w.links[from][to].delayed--
 			w.mu.Unlock()
-		})
-	}
-}
-
-// enqueue queues a delayed datagram in order. A separate timer for each datagram would reorder them, which QUIC treats as loss.
-func (w *Network) enqueue(from, to int, p parcel) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	l := &w.links[from][to]
-	if l.line = append(l.line, p); len(l.line) == 1 {
-		w.group.Go(func() { w.drain(from, to) })
-	}
-}
-
-// drain sends the datagrams queued in link.line when they are due, until none is left.
-func (w *Network) drain(from, to int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for l := &w.links[from][to]; len(l.line) > 0; l.line = l.line[1:] {
-		p := l.line[0]
-		w.mu.Unlock()
-		time.Sleep(time.Until(p.due))
-		_, _ = w.public[from].WriteToUDP(p.datagram, w.private[to])
-		w.mu.Lock()
-		l.delayed--
+		}
+		if inOrder {
+			w.links[from][to].line <- send
+		} else {
+			w.group.Go(send)
+		}
 	}
 }
 
