@@ -30,7 +30,9 @@ func (s *Trial) AwaitReady() {
 			return ready
 		})
 	}
-	s.work.endOutage()
+	if last := len(s.outages) - 1; last >= 0 && s.outages[last].to.IsZero() {
+		s.outages[last].to = time.Now()
+	}
 	s.waits = append(s.waits, time.Since(start))
 	s.Logf("all ready after %.3fs", time.Since(start).Seconds())
 }

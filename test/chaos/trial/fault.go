@@ -138,7 +138,7 @@ func (s *Trial) harm(f Fault) {
 	s.Logf("%s", f)
 	node := f.Order[0]
 	if f.stopsOrder() {
-		s.work.beginOutage()
+		s.outages = append(s.outages, outage{from: time.Now()})
 	}
 	switch f.Kind {
 	case Full, Hang:

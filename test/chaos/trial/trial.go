@@ -51,6 +51,7 @@ type Trial struct {
 	events  []string              // the lines written by Logf
 	changes uint64                // how often the members have changed
 	waits   []time.Duration       // how long each wait for all nodes to be ready took
+	outages []outage              // the last one has no end until all nodes are ready again
 }
 
 // Start starts a cluster and its clients.

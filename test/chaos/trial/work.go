@@ -41,10 +41,9 @@ type work struct {
 	feeding     sync.WaitGroup
 	stopWorkers func() // ends the workers
 
-	mu      sync.Mutex
-	jobs    []job                   // acknowledged jobs, in order of acknowledgement; mu guards this field and those below
-	done    map[[2]string]time.Time // when a job first arrived, keyed by way and job name
-	outages []outage
+	mu   sync.Mutex
+	jobs []job                   // acknowledged jobs, in order of acknowledgement; mu guards this field and the next
+	done map[[2]string]time.Time // when a job first arrived, keyed by way and job name
 }
 
 type job struct {
@@ -166,25 +165,6 @@ func (w *work) finish(way, name string) {
 	}
 }
 
-// beginOutage records the start of an outage. It does nothing if w is nil.
-func (w *work) beginOutage() {
-	if w != nil {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.outages = append(w.outages, outage{from: time.Now()})
-	}
-}
-
-func (w *work) endOutage() {
-	if w != nil {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if last := len(w.outages) - 1; last >= 0 && w.outages[last].to.IsZero() {
-			w.outages[last].to = time.Now()
-		}
-	}
-}
-
 func (w *work) acknowledged() []job {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -245,7 +225,7 @@ func (s *Trial) LongestWait() (longest time.Duration) {
 		for _, j := range w.jobs {
 			done := w.done[[2]string{way, j.name}]
 			wait := done.Sub(j.acknowledged)
-			for _, o := range w.outages {
+			for _, o := range s.outages {
 				wait -= max(0, min(done.Sub(j.acknowledged), done.Sub(o.from), o.to.Sub(j.acknowledged), o.to.Sub(o.from)))
 			}
 			if wait > most {
