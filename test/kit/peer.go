@@ -42,17 +42,23 @@ func Enter(addr string, c *mqtt.Connect) (*Peer, *mqtt.Connack, error) {
 func EnterThrough(conn net.Conn, c *mqtt.Connect) (*Peer, *mqtt.Connack, error) {
 	c.Version = cmp.Or(c.Version, mqtt.V5)
 	p := NewPeer(conn, c.Version)
+	ack, err := p.Handshake(c)
+	if err != nil {
+		conn.Close()
+		return nil, nil, err
+	}
+	return p, ack, nil
+}
+
+// Handshake sends CONNECT and returns the CONNACK.
+func (p *Peer) Handshake(c *mqtt.Connect) (*mqtt.Connack, error) {
 	_ = p.Send(c) // the server may have refused and closed already; its answer can still be read
 	answer, err := p.Next()
 	ack, ok := answer.(*mqtt.Connack)
 	if err == nil && !ok {
 		err = fmt.Errorf("CONNECT is answered by %s", Describe(answer))
 	}
-	if err != nil {
-		conn.Close()
-		return nil, nil, err
-	}
-	return p, ack, nil
+	return ack, err
 }
 
 // Send writes the packets in a single write.

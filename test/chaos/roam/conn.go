@@ -2,7 +2,6 @@ package roam
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -40,30 +39,15 @@ func (w *World) open(node int, p *mqtt.Connect) (*link, *mqtt.Connack, error) {
 		return nil, nil, err
 	}
 	l := &link{conn: kit.NewLimitedPeer(conn, p.Version, maxPacket), in: make(chan mqtt.Packet), quit: make(chan struct{}), received: time.Now()}
-	ack, err := l.handshake(p)
+	overdue := time.AfterFunc(connackWithin, func() { conn.Close() })
+	defer overdue.Stop()
+	ack, err := l.conn.Handshake(p)
 	if err != nil {
 		conn.Close()
 		return nil, nil, err
 	}
 	l.group.Go(l.read)
 	return l, ack, nil
-}
-
-func (l *link) handshake(p *mqtt.Connect) (*mqtt.Connack, error) {
-	if err := l.send(p); err != nil {
-		return nil, err
-	}
-	l.conn.SetReadDeadline(time.Now().Add(connackWithin))
-	answer, err := l.conn.ReadPacket()
-	if err != nil {
-		return nil, err
-	}
-	l.conn.SetReadDeadline(time.Time{})
-	ack, ok := answer.(*mqtt.Connack)
-	if !ok {
-		return nil, fmt.Errorf("%s instead of CONNACK", answer.Type())
-	}
-	return ack, nil
 }
 
 // read sends incoming packets to l.in until the connection ends.
