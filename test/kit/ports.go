@@ -12,46 +12,55 @@ import (
 )
 
 // Tests use ports below the system's ephemeral range, so that no outgoing connection takes the port of a restarting node. Each test process
-// reserves a block of ports and cycles through it, so that the nodes of other test processes do not take them either.
+// reserves blocks of ports, so that the nodes of other test processes do not take them either.
 const (
 	firstPort = 12000
 	lastPort  = 32000
 	blockSize = 400
 )
 
-// block is the block of ports that this process owns.
-var block struct {
+// own has the ports that this process has reserved.
+var own struct {
 	sync.Mutex
-	owner io.Closer // listens on the first port, which reserves the whole block
-	first int
-	last  int // the last port handed out, as an offset from first
+	blocks []io.Closer // each listens on the first port of a block, which reserves the whole block
+	unused []int       // the ports that no test has, longest unused first
 }
 
-// FreePorts returns n unused loopback ports. The network is "tcp" or "udp".
-func FreePorts(t testing.TB, n int, network string) []int {
+// FreePorts returns n unused loopback ports. The network is "tcp" or "udp". No other test gets them before this one ends, so a server
+// can stop and start again on its port.
+func FreePorts(t testing.TB, n int, network string) (ports []int) {
 	t.Helper()
-	block.Lock()
-	defer block.Unlock()
-	for tries := 0; block.owner == nil; tries++ {
-		if tries == 1000 {
-			t.Fatalf("no free ports from %d to %d", firstPort, lastPort)
+	own.Lock()
+	defer own.Unlock()
+	for ; len(ports) < n; own.unused = own.unused[1:] {
+		if len(own.unused) < blockSize/4 { // a test may still be stopping the servers on the last ones
+			reserveBlock(t)
 		}
-		block.first = firstPort + blockSize*rand.IntN((lastPort-firstPort)/blockSize)
-		if l, err := listen("tcp", Loopback(block.first)); err == nil {
-			block.owner = l
-		}
-	}
-	ports := make([]int, 0, n)
-	for tries := 0; len(ports) < n; tries++ {
-		if tries == blockSize {
-			t.Fatalf("no free %s ports from %d on", network, block.first)
-		}
-		block.last = block.last%(blockSize-1) + 1
-		if free(network, Loopback(block.first+block.last)) {
-			ports = append(ports, block.first+block.last)
+		if free(network, Loopback(own.unused[0])) {
+			ports = append(ports, own.unused[0])
 		}
 	}
+	t.Cleanup(func() {
+		own.Lock()
+		defer own.Unlock()
+		own.unused = append(own.unused, ports...)
+	})
 	return ports
+}
+
+// reserveBlock adds a block to the unused ports. The caller holds the lock.
+func reserveBlock(t testing.TB) {
+	for _, block := range rand.Perm((lastPort - firstPort) / blockSize) {
+		first := firstPort + blockSize*block
+		if l, err := listen("tcp", Loopback(first)); err == nil {
+			own.blocks = append(own.blocks, l)
+			for port := first + 1; port < first+blockSize; port++ {
+				own.unused = append(own.unused, port)
+			}
+			return
+		}
+	}
+	t.Fatalf("no free ports from %d to %d", firstPort, lastPort)
 }
 
 // FreeAddr returns a loopback address with an unused port.
