@@ -164,10 +164,12 @@ func TestReplyWarnsOfAResponseTopicThatItSkips(t *testing.T) {
 	for code := exitFailed; code != exitOK && ctx.Err() == nil; { // until the replier has subscribed
 		code, _ = against(ctx, n, "request", "ask", "x", "-W", "1")
 	}
-	against(ctx, n, "pub", "ask", "x", "-q", "1", "-D", "publish", "response-topic", "$delayed/1/a")
+	for _, to := range []string{"$foxmq/delay/1/a", "$delayed/1/a"} { // the second is an ordinary topic
+		against(ctx, n, "pub", "ask", "x", "-q", "1", "-D", "publish", "response-topic", to)
+	}
 	against(ctx, n, "request", "ask", "x")
 	stop()
-	if text := <-printed; !strings.Contains(text, `no reply to "$delayed/1/a"`) {
+	if text := <-printed; !strings.Contains(text, `no reply to "$foxmq/delay/1/a"`) || strings.Contains(text, "$delayed") {
 		t.Errorf("foxmq reply printed %q", text)
 	}
 }

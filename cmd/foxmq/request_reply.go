@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -92,10 +91,11 @@ func (r *replier) serve(ctx context.Context, cmd *cobra.Command, over *client.Pu
 			return err
 		}
 		p, _ := mqtt.ParseForward(m.Forward)
-		if p.ResponseTopic == "" || topic.IsForm(p.ResponseTopic) || strings.HasPrefix(p.ResponseTopic, "$delayed/") {
-			if p.ResponseTopic != "" { // otherwise the sender expects no reply
-				warn(cmd.ErrOrStderr(), fmt.Sprintf("no reply to %q: it could bid or set a timer with this user's rights", p.ResponseTopic))
-			}
+		if p.ResponseTopic == "" {
+			continue // the sender expects no reply
+		}
+		if topic.IsForm(p.ResponseTopic) {
+			warn(cmd.ErrOrStderr(), fmt.Sprintf("no reply to %q: it would bid or set a timer with this user's rights", p.ResponseTopic))
 			continue
 		}
 		reply := m.Payload
