@@ -17,6 +17,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
@@ -70,6 +71,7 @@ func newRun() *cobra.Command {
 			defer reloadOnHangup(server)()
 			go notifySystemd(ctx, server, log)
 			go limitGarbage(ctx)
+			go cores.Adapt(ctx)
 			return hintOnAccess(server.Run(ctx))
 		},
 	}

@@ -8,7 +8,6 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"runtime"
 	"time"
 
 	"go.uber.org/zap"
@@ -18,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/trace"
+	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
@@ -178,7 +178,7 @@ func (c Config) withDefaults() Config {
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, 10*time.Second)
 	c.Hooks.Timeout = cmp.Or(c.Hooks.Timeout, 5*time.Second)
 	c.WriteTimeout = cmp.Or(c.WriteTimeout, 30*time.Second)
-	c.Readers = cmp.Or(c.Readers, max(1, runtime.GOMAXPROCS(0)-1))
+	c.Readers = cmp.Or(c.Readers, max(1, cores.Count()-1))
 	c.MaxConnections = cmp.Or(c.MaxConnections, 100_000)
 	c.MaxPacketSize = cmp.Or(c.MaxPacketSize, 8<<20+128<<10)
 	c.MaxInflight = cmp.Or(c.MaxInflight, 1024)

@@ -10,7 +10,6 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"runtime"
 	"slices"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/websocket"
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
@@ -44,7 +44,7 @@ func Open(cfg Config) (*Set, error) {
 	cfg.Network = cmp.Or(cfg.Network, platform.System)
 	s := &Set{
 		cfg: cfg, addrs: map[string]net.Addr{},
-		handshakes: NewHandshakes(max(1, runtime.GOMAXPROCS(0)/2)), // half of the processors stay free for connected clients
+		handshakes: NewHandshakes(max(1, cores.Count()/2)), // half of the processors stay free for connected clients
 	}
 	if err := s.openAll(); err != nil {
 		s.Close()

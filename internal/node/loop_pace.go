@@ -2,11 +2,11 @@ package node
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/cores"
 )
 
 // extraShare limits the time spent on verifying extra events, which are not needed to decide a round, to 1/extraShare of the computer's
@@ -30,7 +30,7 @@ func (l *loop) calibratePace() error {
 		l.verifyTime = min(l.verifyTime, time.Since(start))
 	}
 	others := len(l.node.cfg.Keys) - 1
-	l.driver.SetPace(extraShare * int64(l.verifyTime) * int64(others) / int64(runtime.GOMAXPROCS(0)))
+	l.driver.SetPace(extraShare * int64(l.verifyTime) * int64(others) / int64(cores.Count()))
 	return nil
 }
 
@@ -63,7 +63,7 @@ func (l *loop) watchDelays(now int64) {
 		}
 	}
 	l.driver.SetRoundRobinWait(0)
-	if !l.node.cfg.Syncs && suitsRoundRobin(delays, l.verifyTime, runtime.GOMAXPROCS(0)) { // members can wait for their disks in parallel
+	if !l.node.cfg.Syncs && suitsRoundRobin(delays, l.verifyTime, cores.Count()) { // members can wait for their disks in parallel
 		l.driver.SetRoundRobinWait(roundRobinWait)
 	}
 }

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"hash/maphash"
 	"net/netip"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
@@ -38,7 +38,7 @@ type authenticator struct {
 }
 
 func newAuthenticator() *authenticator {
-	processors := newProcessors(runtime.GOMAXPROCS(0))
+	processors := newProcessors(cores.Count())
 	_, noSecret := passwords.NewSecret()
 	return &authenticator{
 		queue:      newLoginQueue(processors.always),

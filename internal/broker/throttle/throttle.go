@@ -3,11 +3,11 @@ package throttle
 
 import (
 	"context"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -70,7 +70,7 @@ func (t *Throttle) Scan(ctx context.Context, idle func() bool, l *Lag, persisten
 	if persistent {
 		sending *= persistentFactor
 	}
-	t.charge(budget, began, (min(time.Duration(t.clock()-began), longestScan)+sending)/time.Duration(runtime.GOMAXPROCS(0)), l)
+	t.charge(budget, began, (min(time.Duration(t.clock()-began), longestScan)+sending)/time.Duration(cores.Count()), l)
 }
 
 // choose returns the budget that allows a scan now, or else nil and how long to wait. The caller holds mu.
