@@ -2,30 +2,30 @@ package cores
 
 import (
 	"context"
-	"errors"
 	"os"
+	"os/signal"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// Adapt lowers GOMAXPROCS to 1 whenever the process is quiet, unless the variable of that name is set. It returns some time after ctx ends.
-// It sleeps on the clock of processor time, so it notices a burst at once without waking an idle process.
+// Adapt lowers GOMAXPROCS to 1 whenever the process is quiet, until ctx ends, unless the variable of that name is set. Its timer counts
+// processor time, so it notices a burst at once, and never wakes an idle process.
 func Adapt(ctx context.Context) {
-	if os.Getenv("GOMAXPROCS") == "" {
-		adapt(ctx, used, await)
+	if os.Getenv("GOMAXPROCS") != "" {
+		return
 	}
+	expired := make(chan os.Signal, 1)
+	signal.Notify(expired, unix.SIGVTALRM)
+	context.AfterFunc(ctx, func() { expired <- nil })
+	adapt(ctx, used, func() bool {
+		_, err := unix.Setitimer(unix.ItimerVirtual, unix.MakeItimerval(0, 5*time.Millisecond))
+		return err == nil && <-expired != nil
+	})
 }
 
 func used() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // without this clock, await fails too
-	return time.Duration(t.Nano())
-}
-
-func await(used time.Duration) (err error) {
-	for err = unix.EINTR; errors.Is(err, unix.EINTR); {
-		err = unix.ClockNanosleep(unix.CLOCK_PROCESS_CPUTIME_ID, unix.TIMER_ABSTIME, new(unix.NsecToTimespec(int64(used))), nil)
-	}
-	return err
+	var r unix.Rusage
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &r) // cannot fail with these arguments
+	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }

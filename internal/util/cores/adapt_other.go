@@ -4,5 +4,5 @@ package cores
 
 import "context"
 
-// Adapt does nothing, since only Linux is known to let a thread wait for the process's processor time.
+// Adapt does nothing, since the gain was measured only on Linux.
 func Adapt(context.Context) {}
