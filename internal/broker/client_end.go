@@ -77,6 +77,10 @@ func (c *client) end(err error) {
 	c.noteEnd(err)
 	c.close(c.reason(err))
 	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
+	if c.served && (!sentDisconnect || !c.endMatters) { // no will depends on when this End is ordered
+		c.source.ReleaseEmptyBuffer()
+		c.broker.departures.Wait(c.broker.quit, c.streamKey)
+	}
 	c.helpers.Go(func() { c.hangUp(sentDisconnect) })
 	if !c.submitEnd(sendsWill(err)) && c.endMatters {
 		close(c.endWaiter.ordered)

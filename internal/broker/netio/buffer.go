@@ -98,7 +98,9 @@ func (s *Source) awaitInput() error {
 // syscall.RawConn.Read, it returns false if there is no input, and is called again when some arrives, at no extra cost in system calls.
 func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	b := &s.buffer
-	s.TakeTurn()
+	if !s.Turn.Crowded() || hasInput(int(fd)) { // a crowd that has closed its sockets must not fill the line for turns
+		s.TakeTurn()
+	}
 	s.parked.Store(false)
 	s.takeBuffer()
 	b.fd, b.now = fd, true
@@ -107,6 +109,8 @@ func (s *Source) fillBuffer(fd uintptr) (done bool) {
 	if errors.Is(b.err, errNothingYet) {
 		s.park()
 		return false
+	} else if b.err == nil {
+		s.TakeTurn() // the input may have arrived only after hasInput
 	}
 	return true
 }

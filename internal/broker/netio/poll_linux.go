@@ -5,6 +5,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // poll tells which sockets are readable.
@@ -45,6 +47,12 @@ func (p poll) ready(fds []int) (n int) {
 		fds[i] = int(events[i].Fd)
 	}
 	return max(n, 0)
+}
+
+// hasInput reports whether a socket has unread bytes. Unlike peek, it leaves the socket's error for the reader.
+func hasInput(fd int) bool {
+	n, err := unix.IoctlGetInt(fd, unix.SIOCINQ)
+	return n != 0 || err != nil
 }
 
 const canRest = true

@@ -12,6 +12,8 @@ func (poll) add(int) bool    { return false }
 func (poll) remove(int)      {}
 func (poll) ready([]int) int { return 0 }
 
+func hasInput(int) bool { return true }
+
 const canRest = false
 
 type waker = poll

@@ -38,22 +38,27 @@ func (a *Arrivals) Rest(s *Source) (rests bool) {
 	return rests
 }
 
-// wake starts a reader for the connection with the descriptor, if that rests.
+// wake starts a reader for the connection with the descriptor, if that rests. Those that were closed start one after another.
 func (a *Arrivals) wake(fd int) {
+	var delay time.Duration
+	if !hasInput(fd) {
+		delay = min(max(time.Until(a.nextClosed), 0), departureDelay)
+		a.nextClosed = time.Now().Add(delay + 4*departureGap) // about the pace of Departures, so that few goroutines wait there
+	}
 	a.mu.Lock()
 	s := a.sources[fd]
 	a.mu.Unlock()
 	if s != nil {
 		s.Deadlines.mu.Lock()
 		defer s.Deadlines.mu.Unlock()
-		s.Deadlines.endRest()
+		s.Deadlines.endRest(delay)
 	}
 }
 
 // endRest starts a reader if the connection rests. Only the alarm starts readers, so there are never two. The caller holds mu.
-func (d *Deadlines) endRest() {
+func (d *Deadlines) endRest(after time.Duration) {
 	if d.alarm != nil && d.alarm.Stop() {
-		d.alarm.Reset(0)
+		d.alarm.Reset(after)
 	}
 	d.alarm = nil
 }

@@ -223,5 +223,5 @@ func (d *Deadlines) Finish(writing time.Duration) {
 	d.last = true
 	d.conn.SetReadDeadline(time.Unix(0, 1))
 	d.conn.SetWriteDeadline(time.Now().Add(writing))
-	d.endRest()
+	d.endRest(0)
 }

@@ -77,6 +77,9 @@ func (t *Turn) TryTake() bool {
 	return t.taken
 }
 
+// Crowded reports whether hundreds of goroutines wait for a turn.
+func (t *Turn) Crowded() bool { return t.of.wanted.Load() >= 256 }
+
 // Take takes the turn, unless it is taken already, and waits if necessary.
 func (t *Turn) Take() {
 	if !t.TryTake() {

@@ -1,0 +1,41 @@
+package netio
+
+import (
+	"context"
+	"runtime"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/util/fair"
+)
+
+const (
+	departureGap   = 30 * time.Microsecond // the mean pause between two connections that end
+	departureDelay = 2 * time.Second       // a connection that has waited this long ends without a pause, which bounds the line
+	departureBatch = 32                    // so many connections end between two pauses
+)
+
+// Departures paces the ending of connections. While Go's processors are busy, it polls the network only every 10 ms, and then only 128
+// sockets. So if a crowd that leaves kept them busy, other clients would wait until it is gone. It is safe for concurrent use.
+type Departures struct {
+	line  *fair.Semaphore // has one place, which guards count
+	count int
+}
+
+// NewDepartures returns Departures with an empty line.
+func NewDepartures() *Departures { return &Departures{line: fair.NewSemaphore(1, 1)} }
+
+// Wait returns when a client's connection may end. Users and addresses take turns. Once ctx is done, there are no more pauses.
+func (d *Departures) Wait(ctx context.Context, who fair.Key) {
+	began := time.Now()
+	_ = d.line.Acquire(context.Background(), fair.Key{User: who.User, Address: who.Address}, 1) // cannot fail with this context
+	defer d.line.Release(1)
+	if d.count++; d.count%departureBatch != 0 || ctx.Err() != nil {
+		return
+	}
+	if runtime.Gosched(); time.Since(began) < departureDelay { // the pause must follow the work of this batch
+		waiting := d.line.Waiting()
+		if time.Sleep(departureBatch * departureGap); d.line.Waiting() > waiting+departureBatch/2 {
+			time.Sleep(20 * time.Millisecond) // more are closing, and their sockets come before other clients' in the poller
+		}
+	}
+}
