@@ -70,14 +70,14 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 	return true
 }
 
-// end closes the connection and returns when no other goroutine uses the client. It first submits the End command, which tells the cluster
+// end closes the connection and returns when no other goroutine uses the client. It submits the End command, which tells the cluster
 // that the connection has ended. If a client that reconnects at once got its CONNECT ordered before End, that would count as a takeover and
 // publish its will [MQTT-3.14.4-3]. Another goroutine closes the socket, because submitting blocks while the stream is full.
 func (c *client) end(err error) {
 	c.noteEnd(err)
 	c.close(c.reason(err))
 	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
-	if c.served && (!sentDisconnect || !c.endMatters) { // no will depends on when this End is ordered
+	if c.served && !c.endIsUrgent(sentDisconnect) && !errors.Is(err, errHook) { // a stuck hook still uses the read buffer
 		c.source.ReleaseEmptyBuffer()
 		c.broker.departures.Wait(c.broker.quit, c.streamKey)
 	}
@@ -88,6 +88,11 @@ func (c *client) end(err error) {
 	close(c.ended)
 	c.broker.removeClient(c)
 	c.helpers.Wait()
+}
+
+// endIsUrgent reports whether the connection must not wait behind a crowd that leaves, because a lease, a job or a will depends on its end.
+func (c *client) endIsUrgent(sentDisconnect bool) bool {
+	return c.claiming.Load() != nil || c.isWorker.Load() || sentDisconnect && c.endMatters
 }
 
 // sendsWill reports whether the will is published after this error: always, except after a normal DISCONNECT or a refused CONNECT.

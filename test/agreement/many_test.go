@@ -14,13 +14,20 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/lone"
 )
 
 var long = os.Getenv("FOXMQ_LONG") != ""
+
+func TestMain(m *testing.M) {
+	defer cluster.Cleanup()
+	m.Run()
+}
 
 func newClient(t *testing.T, n *lone.Node) *kit.Raw {
 	return kit.Connect(t, n.Addr, mqtt.Connect{CleanStart: true})
@@ -152,13 +159,39 @@ func TestPresenceOfManyClients(t *testing.T) {
 	other.during("leaving", all.leave, reads(early, present, clients, true), reads(late, present, clients, true))
 }
 
-// crowd is many clients. They connect as programs do, since others count against the limit on open files.
+// Here the crowd has sockets, and the node has its own process. With FOXMQ_LONG each process needs 20,000 open files.
+func TestPresenceOfManySockets(t *testing.T) {
+	clients, silences := 300, []time.Duration{0}
+	if long {
+		clients, silences = 17_000, append(silences, netio.RestAfter+2*time.Second)
+	}
+	node := cluster.Start(t, 1, "--level-delay", "1s").Nodes[0]
+	node.AwaitList(1)
+	connect := func(id string) *kit.Raw {
+		return kit.Connect(t, node.MQTT, mqtt.Connect{ClientID: id, CleanStart: true})
+	}
+	other, watcher, present := bystander{connect("other"), t}, connect("watcher"), topic.Presence("crowd-")
+	subscribe(watcher, topic.PresencePrefix+"#")
+	watcher.Expect("SUBACK 00")
+	for _, silence := range silences {
+		var all crowd
+		for i := range clients {
+			all = append(all, connect(fmt.Sprint("crowd-", i)).Peer)
+		}
+		kit.Must(t, reads(watcher, present, clients, false)())
+		time.Sleep(silence)
+		other.during(fmt.Sprint("leaving after a silence of ", silence), all.leave, reads(watcher, present, clients, true))
+	}
+}
+
+// crowd is many clients.
 type crowd []*kit.Peer
 
 // crowdID begins the client IDs of a crowd.
 const crowdID = "$foxmq/crowd-"
 
-// connect returns a job that connects all clients, some at a time, and calls then for each.
+// connect returns a job that connects all clients, some at a time, and calls then for each. They connect as programs do, since others
+// count against the limit on open files.
 func (c crowd) connect(t *testing.T, n *lone.Node, then func(number int, p *kit.Peer) error) func() error {
 	return func() error {
 		var connecting errgroup.Group

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -45,7 +46,7 @@ func FreePorts(t testing.TB, n int, network string) (ports []int) {
 		defer own.Unlock()
 		own.unused = append(own.unused, ports...)
 	})
-	return ports
+	return slices.Clone(ports)
 }
 
 // reserveBlock adds a block to the unused ports. The caller holds the lock.

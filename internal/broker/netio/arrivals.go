@@ -29,7 +29,7 @@ type Arrivals struct {
 	poll       poll
 	waker      waker // watches the sockets of resting connections
 	startWaker sync.Once
-	nextClosed time.Time // when the waker may start a reader for the next closed connection
+	nextClosed time.Time // when the waker may start a reader for the next closed connection; owned by the waker
 
 	mu      sync.Mutex
 	sources []*Source // by file descriptor; guarded by mu

@@ -12,6 +12,7 @@ const (
 	departureGap   = 30 * time.Microsecond // the mean pause between two connections that end
 	departureDelay = 2 * time.Second       // a connection that has waited this long ends without a pause, which bounds the line
 	departureBatch = 32                    // so many connections end between two pauses
+	crowdPause     = 20 * time.Millisecond // the pause while the line grows fast
 )
 
 // Departures paces the ending of connections. While Go's processors are busy, it polls the network only every 10 ms, and then only 128
@@ -35,7 +36,7 @@ func (d *Departures) Wait(ctx context.Context, who fair.Key) {
 	if runtime.Gosched(); time.Since(began) < departureDelay { // the pause must follow the work of this batch
 		waiting := d.line.Waiting()
 		if time.Sleep(departureBatch * departureGap); d.line.Waiting() > waiting+departureBatch/2 {
-			time.Sleep(20 * time.Millisecond) // more are closing, and their sockets come before other clients' in the poller
+			time.Sleep(crowdPause) // more are closing, and their sockets come before other clients' in the poller
 		}
 	}
 }

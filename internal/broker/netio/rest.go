@@ -60,5 +60,7 @@ func (d *Deadlines) endRest(after time.Duration) {
 	if d.alarm != nil && d.alarm.Stop() {
 		d.alarm.Reset(after)
 	}
-	d.alarm = nil
+	if after == 0 { // otherwise Finish may still hasten the reader
+		d.alarm = nil
+	}
 }

@@ -61,7 +61,7 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 		}
 	}
 	var helpers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0)-1, (len(events)-1)/batchSize) {
+	for range min(runtime.GOMAXPROCS(0)-1, (len(events)-1)/batchSize) { // not cores.Count: only the present processors help
 		helpers.Go(work)
 	}
 	work()
