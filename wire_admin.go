@@ -99,11 +99,9 @@ func (o *Options) adminToken() (string, error) {
 	if err != nil || o.AdminAddr == "" {
 		return token, err
 	}
-	if _, err = admin.Resolve(o.AdminAddr, token == ""); errors.Is(err, admin.ErrPublic) {
-		err = hint.With(err, "--admin-token-file FILE or FOXMQ_ADMIN_TOKEN sets a token; --admin-addr 127.0.0.1:9883 is for this "+
-			"machine alone")
-	}
-	return token, err
+	_, err = admin.Resolve(o.AdminAddr, token == "")
+	return token, hint.On(err, admin.ErrPublic,
+		"--admin-token-file FILE or FOXMQ_ADMIN_TOKEN sets a token; --admin-addr 127.0.0.1:9883 is for this machine alone")
 }
 
 // openTokens loads the tokens of the admin listener into cfg. If the operator has set none, the node generates its own.

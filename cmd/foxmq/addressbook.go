@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/ecdsa"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"path/filepath"
 	"strconv"
@@ -120,10 +121,7 @@ func (o *bookOutput) write(cmd *cobra.Command, addrs []string) error {
 		return err
 	}
 	if err := addressbook.Write(o.dir, book, keys, o.force); err != nil {
-		if addressbook.IsExist(err) {
-			return hint.With(err, "--force replaces it; keys that are replaced are gone")
-		}
-		return err
+		return hint.On(err, fs.ErrExist, "--force replaces it; keys that are replaced are gone")
 	}
 	rest := " and a key_N.pem for each"
 	if len(keys) == 0 {

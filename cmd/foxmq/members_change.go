@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -191,10 +192,8 @@ func (c *change) propose(cmd *cobra.Command, nodes admins) error {
 	}
 	dir := cmp.Or(c.dir, fmt.Sprintf("list-%d", next.Number))
 	path := filepath.Join(dir, config.AddressBookFile)
-	if err := addressbook.Write(dir, book, keys, false); addressbook.IsExist(err) {
-		return hint.With(err, "foxmq members approve %s goes on with that list; --output-dir names another directory", path)
-	} else if err != nil {
-		return err
+	if err := addressbook.Write(dir, book, keys, false); err != nil {
+		return hint.On(err, fs.ErrExist, "foxmq members approve %s goes on with that list; --output-dir names another directory", path)
 	}
 	fmt.Fprintln(out, "wrote", path)
 	o.writeCaution(out)

@@ -74,10 +74,8 @@ func newMembersRecover() *cobra.Command {
 // salvage reads the data of a stopped node and prints its last stream index. If h is not nil, the replayed transactions are written to h.
 func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node.Salvage, err error) {
 	disk, err := store.Open(store.Config{Dir: id.DataDir, Level: level.Highest, Replicated: id.Peers(), Ours: id.Ours, First: id.First})
-	if errors.Is(err, store.ErrInUse) {
-		return nil, hint.With(err, "stop the node first")
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return nil, hint.On(err, store.ErrInUse, "stop the node first")
 	}
 	defer func() { err = errors.Join(err, disk.Close()) }()
 	s, err := node.ReadSalvage(cmd.Context(), node.Config{

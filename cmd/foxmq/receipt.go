@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -100,11 +99,9 @@ func newReceiptVerify() *cobra.Command {
 
 func (o *verifySettings) verify(stdin io.Reader, path string) (*receipt.Proven, error) {
 	book, err := addressbook.Load(o.Book)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = hint.With(err, "name the cluster's address book with --address-book; a node that runs alone has alone/address-book.toml in its data directory")
-	}
 	if err != nil {
-		return nil, err
+		return nil, hint.On(err, fs.ErrNotExist,
+			"name the cluster's address book with --address-book; a node that runs alone has alone/address-book.toml in its data directory")
 	}
 	encoded, err := readReceiptInput(stdin, path)
 	var payload []byte
@@ -115,10 +112,7 @@ func (o *verifySettings) verify(stdin io.Reader, path string) (*receipt.Proven, 
 		return nil, err
 	}
 	p, err := receipt.Verify(encoded, payload, book)
-	if errors.Is(err, receipt.ErrDetached) {
-		err = hint.With(err, "name a file with the payload by --payload")
-	}
-	return p, err
+	return p, hint.On(err, receipt.ErrDetached, "name a file with the payload by --payload")
 }
 
 // readReceiptInput reads a receipt or a payload. It stops one byte past the size limit, so that oversized input fails verification.

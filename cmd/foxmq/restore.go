@@ -111,11 +111,8 @@ func restore(cmd *cobra.Command, o *foxmq.Options, b *backup.File, newCluster bo
 		return err
 	}
 	r, err := store.Replace(id.DataDir)
-	if errors.Is(err, store.ErrInUse) {
-		return hint.With(err, "stop the node first")
-	}
 	if err != nil {
-		return err
+		return hint.On(err, store.ErrInUse, "stop the node first")
 	}
 	var aside string
 	err = whileReading(cmd, b, func() (err error) { aside, err = b.Restore(r, id, newCluster); return err })

@@ -57,13 +57,11 @@ func newTokenAdd() *cobra.Command {
 		Args:  arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			token, err := tokens.Add(tokensFile(args[1:]), tokens.Caller{Name: args[0], Role: tokens.Role(o.Role)})
-			if errors.Is(err, fs.ErrNotExist) {
-				return hint.With(err, "name the node's configuration directory: foxmq token add NAME CONFIG_DIR")
+			if err != nil {
+				return hint.On(err, fs.ErrNotExist, "name the node's configuration directory: foxmq token add NAME CONFIG_DIR")
 			}
-			if err == nil {
-				fmt.Fprintln(cmd.OutOrStdout(), token)
-			}
-			return err
+			fmt.Fprintln(cmd.OutOrStdout(), token)
+			return nil
 		},
 	}
 	config.Bind(cmd.Flags(), &o)

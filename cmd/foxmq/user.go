@@ -102,10 +102,7 @@ func addUsers(path string, truncate bool, added ...users.Credential) error {
 
 // hintOnExisting adds a hint to the error that a user exists already.
 func hintOnExisting(err error, path string) error {
-	if errors.Is(err, users.ErrExists) {
-		return hint.With(err, "foxmq user passwd -f %s gives a new password", path)
-	}
-	return err
+	return hint.On(err, users.ErrExists, "foxmq user passwd -f %s gives a new password", path)
 }
 
 // maxAnswer limits a line of standard input to the longest name or password that MQTT allows, plus the line ending.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -89,8 +88,5 @@ then close those connections at once.`,
 
 // hintOnSpelling adds a hint if err means that a user's record uses a TOML syntax that the command cannot edit.
 func hintOnSpelling(err error, path string) error {
-	if errors.Is(err, users.ErrSpelling) {
-		return hint.With(err, "change it in %s by hand; foxmq user generate prints a record", path)
-	}
-	return err
+	return hint.On(err, users.ErrSpelling, "change it in %s by hand; foxmq user generate prints a record", path)
 }

@@ -8,7 +8,9 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -89,7 +91,7 @@ func TestExistingFilesAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, keys := generate(t, "a:1", "b:1")
-	if err := Write(dir, b, keys, false); !IsExist(err) || !strings.Contains(err.Error(), path) {
+	if err := Write(dir, b, keys, false); !errors.Is(err, fs.ErrExist) || !strings.Contains(err.Error(), path) {
 		t.Errorf("Write: %v", err)
 	}
 	entries, _ := os.ReadDir(dir)

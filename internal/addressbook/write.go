@@ -4,9 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -16,7 +14,7 @@ import (
 )
 
 // Write writes address-book.toml and a key_N.pem for each key into dir, which it creates if necessary. It writes all files or none.
-// If replace is false, an existing file is an error for which IsExist is true.
+// If replace is false, an existing file is an error that wraps fs.ErrExist.
 func Write(dir string, b *Book, keys []*ecdsa.PrivateKey, replace bool) error {
 	written, err := encode(dir, b, keys)
 	if err != nil {
@@ -44,9 +42,6 @@ func WriteKey(dir string, key *ecdsa.PrivateKey) (path string, public []byte, er
 	path = filepath.Join(dir, "key_"+Fingerprint(&key.PublicKey)+".pem")
 	return path, public, files.WriteAll([]files.File{{Path: path, Data: private, Mode: 0o600}}, false)
 }
-
-// IsExist reports whether an error of Write is about an existing file.
-func IsExist(err error) bool { return errors.Is(err, fs.ErrExist) }
 
 // encode returns the files to write. The book comes last, so that it never exists on disk without its key files.
 func encode(dir string, b *Book, keys []*ecdsa.PrivateKey) (written []files.File, _ error) {

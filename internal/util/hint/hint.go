@@ -22,6 +22,14 @@ func With(err error, format string, args ...any) error {
 	return &hinted{err, fmt.Sprintf(format, args...)}
 }
 
+// On returns the error with a hint if it is or wraps the cause, and else unchanged.
+func On(err, cause error, format string, args ...any) error {
+	if errors.Is(err, cause) {
+		return With(err, format, args...)
+	}
+	return err
+}
+
 // Of returns the hint of an error, "" if it has none.
 func Of(err error) string {
 	type hinted interface {
