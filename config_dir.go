@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -137,11 +136,8 @@ func (i *instance) warnUnreachable(ctx context.Context) {
 func (i *instance) checkBridges() error {
 	file := filepath.Join(i.options.Dir, spec.File)
 	text, err := files.ReadText(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return files.UnlessMissing(err)
 	}
 	plans, err := spec.Parse(file, text)
 	for _, p := range plans {

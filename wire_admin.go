@@ -2,8 +2,6 @@ package foxmq
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"net"
 	"net/http"
 	"os"
@@ -87,10 +85,7 @@ func (i *instance) saveFallbackAddr(addr string) error {
 	if i.options.AdminFallback && addr != admin.DefaultAddr {
 		return files.Write(files.File{Path: path, Data: []byte(addr + "\n"), Mode: 0o644})
 	}
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return files.UnlessMissing(os.Remove(path))
 }
 
 // adminToken returns the token that the operator has set, or "". It fails if there is none and the admin address is not loopback.

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/csv"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"slices"
 	"strings"
@@ -175,7 +173,7 @@ func addDevicesToFile(cmd *cobra.Command, namesFile, path string, truncate bool)
 	}
 	if !truncate {
 		list, err := users.List(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if files.UnlessMissing(err) != nil {
 			return err
 		}
 		known := map[string]bool{}

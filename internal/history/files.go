@@ -41,11 +41,11 @@ func onDisk(bytes int64) int64 {
 
 // scan lists the segment files. It removes the leftovers of a crash: temporary files, and the shorter of two versions of a segment.
 func (s *Store) scan() {
-	files, err := os.ReadDir(s.cfg.Dir)
-	if unlessMissing(err) != nil {
+	entries, err := os.ReadDir(s.cfg.Dir)
+	if files.UnlessMissing(err) != nil {
 		s.cfg.Log.Error("cannot list the history; continuing without it", zap.Error(err))
 	}
-	for _, f := range slices.Backward(files) {
+	for _, f := range slices.Backward(entries) {
 		g := &segment{file: f.Name()}
 		_, _ = fmt.Sscanf(g.file, nameFormat, &g.first, &g.last, &g.after, &g.until) // a malformed name fails the comparison below
 		info, err := f.Info()
@@ -86,7 +86,7 @@ func (s *Store) unlink(file string) {
 	if file == "" {
 		return
 	}
-	if err := os.Remove(filepath.Join(s.cfg.Dir, file)); unlessMissing(err) != nil {
+	if err := os.Remove(filepath.Join(s.cfg.Dir, file)); files.UnlessMissing(err) != nil {
 		s.cfg.Log.Warn("cannot remove a file of the history", zap.Error(err))
 	}
 }
@@ -178,7 +178,7 @@ type Settings struct {
 func LoadSettings(dir string) (s Settings, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, settingsFile))
 	if err != nil {
-		return s, unlessMissing(err)
+		return s, files.UnlessMissing(err)
 	}
 	if err := json.Unmarshal(text, &s); err != nil {
 		return Settings{}, fmt.Errorf("%s: %w", filepath.Join(dir, settingsFile), err)
@@ -190,7 +190,7 @@ func LoadSettings(dir string) (s Settings, err error) {
 func (s Settings) Save(dir string) error {
 	path := filepath.Join(dir, settingsFile)
 	if s.Keep == "" {
-		return unlessMissing(os.Remove(path))
+		return files.UnlessMissing(os.Remove(path))
 	}
 	if old, err := LoadSettings(dir); err == nil && old.Keep == s.Keep && slices.Equal(old.Except, s.Except) {
 		return nil
@@ -199,11 +199,4 @@ func (s Settings) Save(dir string) error {
 		return err
 	}
 	return files.WriteStream(path, 0o600, func(to io.Writer) error { return json.NewEncoder(to).Encode(s) })
-}
-
-func unlessMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }

@@ -62,7 +62,7 @@ func parse(path string, data []byte) (map[string]entry, error) {
 
 func read(path string) (map[string]entry, error) {
 	data, err := files.ReadText(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if files.UnlessMissing(err) != nil {
 		return nil, err
 	}
 	return parse(path, data)

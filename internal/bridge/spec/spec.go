@@ -3,9 +3,7 @@
 package spec
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -180,11 +178,8 @@ func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
 
 func (p *Plan) checkServers(file string) error {
 	text, err := files.ReadText(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
 	if err != nil {
-		return err
+		return files.UnlessMissing(err)
 	}
 	var allowed []string
 	for line := range strings.Lines(string(text)) {

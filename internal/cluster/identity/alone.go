@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // aloneAddr is the address in the address book of a node that runs alone. Nothing listens on it or dials it.
@@ -28,7 +29,7 @@ func (id *Identity) loadAlone(cfg *Config) (err error) {
 	}
 	id.Alone, id.DataDir, id.keyFile = true, dir, cfg.file(aloneKey) // the key is written to keyFile when other nodes join
 	path := aloneFile(dir, config.AddressBookFile)
-	if cfg.LookOnly && !exists(path) {
+	if cfg.LookOnly && !files.Exists(path) {
 		return nil
 	}
 	if err := makeAlone(dir); err != nil {
@@ -46,7 +47,7 @@ func (id *Identity) loadAlone(cfg *Config) (err error) {
 // only one continues, and it must sign with the key that stays on the disk.
 func makeAlone(dataDir string) (err error) {
 	path := aloneFile(dataDir, config.AddressBookFile)
-	if exists(path) {
+	if files.Exists(path) {
 		return nil
 	}
 	book, keys, err := addressbook.Generate([]string{aloneAddr})
@@ -64,7 +65,7 @@ func makeAlone(dataDir string) (err error) {
 	if err := addressbook.Write(made, book, keys, false); err != nil {
 		return err
 	}
-	if err := os.Rename(made, filepath.Dir(path)); err == nil || exists(path) {
+	if err := os.Rename(made, filepath.Dir(path)); err == nil || files.Exists(path) {
 		return nil
 	}
 	return addressbook.Write(filepath.Dir(path), book, keys, true) // an older foxmq created the directory, but wrote no book into it

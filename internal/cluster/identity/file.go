@@ -102,7 +102,7 @@ func (id *Identity) HistoryFile() string {
 // Remember creates the key's history file (see usageFile) unless it exists. Call it before the node signs an event.
 func (id *Identity) Remember() error {
 	path := id.HistoryFile()
-	if id.Book() == nil || exists(path) {
+	if id.Book() == nil || files.Exists(path) {
 		return nil
 	}
 	dir, err := filepath.Abs(id.DataDir)
@@ -117,7 +117,7 @@ func (id *Identity) Remember() error {
 // assumes that the node had data.
 func (id *Identity) Past() string {
 	path := id.HistoryFile()
-	if id.Book() == nil || !exists(path) {
+	if id.Book() == nil || !files.Exists(path) {
 		return ""
 	}
 	var h usageFile

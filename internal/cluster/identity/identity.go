@@ -14,7 +14,6 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -52,7 +51,7 @@ func Load(cfg *Config) (*Identity, error) {
 	path := cfg.file(config.AddressBookFile)
 	id := &Identity{file: files.Watch(path), watcher: files.NewWatcher(), KeyDir: cfg.Dir}
 	_, _ = id.file.Poll() // detect changes from now on
-	if !exists(path) {
+	if !files.Exists(path) {
 		return id, id.loadAlone(cfg)
 	}
 	if err := mustBeFile(path); err != nil {
@@ -188,12 +187,6 @@ func keyFiles(dir string) (keys []string, err error) {
 		}
 	}
 	return keys, nil
-}
-
-// exists reports whether the file exists. It returns true on other errors, so that opening the file reports them.
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // Config says where a node's files are. The fields are named and explained as in foxmq.Options.

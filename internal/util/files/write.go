@@ -43,7 +43,7 @@ func WriteAll(files []File, replace bool) (err error) {
 		}
 	}()
 	for _, f := range files {
-		if !replace && exists(f.Path) {
+		if !replace && Exists(f.Path) {
 			return fmt.Errorf("write %s: %w", f.Path, fs.ErrExist)
 		}
 		p, err := prepare(f.Path, f.Mode, func(to io.Writer) error { _, err := to.Write(f.Data); return err })
@@ -60,7 +60,16 @@ func WriteAll(files []File, replace bool) (err error) {
 	return nil
 }
 
-func exists(path string) bool {
+// UnlessMissing returns the error, or nil if it says that a file does not exist.
+func UnlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// Exists reports whether the file exists. It returns true on other errors, so that opening the file reports them.
+func Exists(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, fs.ErrNotExist)
 }
@@ -91,7 +100,7 @@ func prepare(path string, mode fs.FileMode, write func(to io.Writer) error) (*pe
 
 // commit puts the new content in place. With keepOld it keeps a hard link to the old content for a rollback.
 func (p *pending) commit(keepOld bool) error {
-	if keepOld && exists(p.path) {
+	if keepOld && Exists(p.path) {
 		old := p.temp + ".old"
 		if err := os.Link(p.path, old); err != nil {
 			return err
