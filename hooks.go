@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Hooks are functions of the program that accept or refuse logins, messages and subscriptions, and observe events. Each may be nil.
@@ -141,10 +142,7 @@ func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broke
 		Limits: broker.UserLimits{Connections: g.MaxConnections, PublishRate: g.PublishRate, PublishBytes: g.PublishBytes},
 	}
 	if g.Rules != nil {
-		granted.Rules = make([]users.Rule, len(g.Rules))
-		for i, r := range g.Rules {
-			granted.Rules[i] = users.Rule(r)
-		}
+		granted.Rules = container.Map(g.Rules, func(r Rule) users.Rule { return users.Rule(r) })
 	} else if g.Open { // an open grant without rules allows everything
 		granted.Rules = users.SuperuserRules()
 	}

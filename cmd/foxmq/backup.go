@@ -13,6 +13,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/node/backup"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
@@ -153,19 +154,12 @@ func describeBacklogs(w io.Writer, c *history.Contents, consequence string) {
 }
 
 func listRanges(ranges []history.Range) string {
-	texts := make([]string, len(ranges))
-	for i, r := range ranges {
-		texts[i] = fmt.Sprintf("%d to %d", r.First, r.Last)
-	}
-	return listSome(texts)
+	return listSome(container.Map(ranges, func(r history.Range) string { return fmt.Sprintf("%d to %d", r.First, r.Last) }))
 }
 
 // listSome lists the first twenty items, and counts the others.
 func listSome[T any](items []T) string {
-	var texts []string
-	for _, item := range items[:min(len(items), 20)] {
-		texts = append(texts, fmt.Sprint(item))
-	}
+	texts := container.Map(items[:min(len(items), 20)], func(item T) string { return fmt.Sprint(item) })
 	if more := len(items) - len(texts); more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more", more))
 	}

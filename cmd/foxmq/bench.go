@@ -15,6 +15,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client/bench"
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const benchLong = `Measure throughput, latency and resource use on loopback, with a built-in load generator. Each run starts a
@@ -73,11 +74,7 @@ func newBench() *cobra.Command {
 }
 
 func workloadNames() []string {
-	names := make([]string, len(bench.Workloads))
-	for i, w := range bench.Workloads {
-		names[i] = w.Name
-	}
-	return names
+	return container.Map(bench.Workloads, func(w bench.Workload) string { return w.Name })
 }
 
 // run runs the benchmark and prints the report. After an error it still prints the results so far.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -127,10 +128,7 @@ func (d *dev) run(ctx context.Context) (err error) {
 }
 
 func writeDevBook(dir string, nodes []devNode) error {
-	addrs := make([]string, len(nodes))
-	for i, n := range nodes {
-		addrs[i] = n.cluster
-	}
+	addrs := container.Map(nodes, func(n devNode) string { return n.cluster })
 	book, keys, err := addressbook.Generate(addrs)
 	if err != nil {
 		return err

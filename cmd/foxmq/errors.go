@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -40,10 +41,7 @@ func arguments(least, most int) cobra.PositionalArgs {
 
 // unknownCommand returns the error for an unknown subcommand, with a hint if it looks like a typo.
 func unknownCommand(group *cobra.Command, name string) error {
-	var names []string
-	for _, c := range group.Commands() {
-		names = append(names, c.Name())
-	}
+	names := container.Map(group.Commands(), (*cobra.Command).Name)
 	return hint.OnTypo(usagef("unknown command %q for %q", name, group.CommandPath()), group.CommandPath()+" ", name, names)
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const pubLong = `Publish messages to a server. If several servers are given, the command fails over between them.
@@ -187,12 +188,7 @@ func (p *publication) messages(cmd *cobra.Command, args []string) (iter.Seq2[[]b
 	if len(args) > 0 && !message {
 		p.Message, args, message = args[0], args[1:], true
 	}
-	sources := 0
-	for _, chosen := range []bool{message, p.File != "", p.Lines, p.Stdin, p.Null} {
-		if chosen {
-			sources++
-		}
-	}
+	sources := container.Count([]bool{message, p.File != "", p.Lines, p.Stdin, p.Null}, func(chosen bool) bool { return chosen })
 	if sources == 0 && p.instructions.Cancel != "" {
 		sources++ // --cancel needs no message
 	}

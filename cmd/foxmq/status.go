@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin/status"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 func newStatus() *cobra.Command {
@@ -41,11 +42,8 @@ node's estimate of how long a message takes to reach the peer.`,
 		if err != nil {
 			return err
 		}
-		var nodes admins
-		for _, addr := range addrs {
-			nodes = append(nodes, access.client(addr))
-		}
-		if nodes == nil {
+		nodes := container.Map(addrs, access.client)
+		if len(nodes) == 0 {
 			nodes = append(nodes, access.localClient(config.DefaultDir))
 		}
 		show := func(ctx context.Context, w io.Writer) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const permitLong = `Set the permissions of a user of the cluster. The rules replace the user's earlier ones. The first matching rule decides:
@@ -76,7 +77,7 @@ func parseRule(rule string) (aclRule, error) {
 	return r, nil
 }
 
-func (r *aclRule) String() string {
+func (r aclRule) String() string {
 	s := r.Action + " " + printable(r.Topic)
 	if r.Permission != "allow" {
 		s = r.Permission + " " + s
@@ -105,11 +106,7 @@ func describePermissions(u *admin.User) (string, error) {
 	case len(rights) == 0:
 		return "the same as others", nil
 	}
-	texts := make([]string, len(rights))
-	for i := range rights {
-		texts[i] = rights[i].String()
-	}
-	return strings.Join(texts, ", "), nil
+	return strings.Join(container.Map(rights, aclRule.String), ", "), nil
 }
 
 // errNo makes the command "foxmq user may" exit with 1. It has no text, because the answer has been printed already.

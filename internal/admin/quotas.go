@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
@@ -80,7 +81,7 @@ func (s *Server) quotaRoutes() []route {
 }
 
 func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList, error) {
-	list := AccountList{Pools: Pools(), Accounts: []Account{}}
+	list := AccountList{Pools: Pools()}
 	var views []replica.AccountView
 	err := s.cfg.Host.Do(func(m *replica.Machine) {
 		list.Enforced = m.Level() >= level.Shares
@@ -90,9 +91,7 @@ func (s *Server) listAccounts(_ context.Context, in *accountQuery) (AccountList,
 			views, list.Count = append(views, m.ViewAccount(replica.UserNamed(in.User))), 1
 		}
 	})
-	for i := range views {
-		list.Accounts = append(list.Accounts, describeAccount(&views[i]))
-	}
+	list.Accounts = container.Map(views, describeAccount)
 	if err == nil {
 		err = s.addNodeAccounts(&list, in.User)
 	}
@@ -108,7 +107,7 @@ func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	holdings = slices.DeleteFunc(holdings, func(h broker.Holding) bool { return user != "" && h.Name != user })
 	list.NodeAccounts = []Account{}
 	for _, h := range holdings[:min(len(holdings), maxAccounts)] {
-		a := describeAccount(&replica.AccountView{Holder: h.Holder, Quota: replica.AllAmounts(replica.NoQuota)})
+		a := describeAccount(replica.AccountView{Holder: h.Holder, Quota: replica.AllAmounts(replica.NoQuota)})
 		for p := range quota.Pools {
 			if h.Held[p] != 0 {
 				a.Held[p.String()] = h.Held[p]
@@ -119,7 +118,7 @@ func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 	return err
 }
 
-func describeAccount(v *replica.AccountView) Account {
+func describeAccount(v replica.AccountView) Account {
 	kinds := [...]string{replica.UnknownHolder: "unknown", replica.UserHolder: "user", replica.OperatorHolder: "operator", replica.BridgeHolder: "bridge"}
 	a := Account{kinds[v.Kind], v.Name, v.String(), map[string]int64{}, map[string]int64{}}
 	for p := range replica.Pools {

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 type refusedQuery struct {
@@ -99,9 +100,6 @@ func (s *Server) discardRefused(ctx context.Context, in *refusedAll) (none, erro
 	if len(left.Data) == 0 {
 		return none{}, bridgeError(err)
 	}
-	var topics []string
-	for _, r := range left.Data {
-		topics = append(topics, replica.RefusedTopics(in.Name)+r.ID)
-	}
+	topics := container.Map(left.Data, func(r bridge.Refusal) string { return replica.RefusedTopics(in.Name) + r.ID })
 	return none{}, s.clearRetained(ctx, topics...)
 }

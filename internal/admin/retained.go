@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 type topicPath struct {
@@ -70,10 +71,7 @@ func (s *Server) deleteRetained(ctx context.Context, in *topicPath) (none, error
 
 // clearRetained publishes empty retained messages. Unlike the routes that publish, it accepts topics below $foxmq/.
 func (s *Server) clearRetained(ctx context.Context, topics ...string) error {
-	packets := make([]mqtt.Publish, len(topics))
-	for i, name := range topics {
-		packets[i] = mqtt.Publish{Topic: name, QoS: 1, Retain: true}
-	}
+	packets := container.Map(topics, func(name string) mqtt.Publish { return mqtt.Publish{Topic: name, QoS: 1, Retain: true} })
 	_, errs := s.publisher.send(ctx, s.link, packets...)
 	return publishError(cmp.Or(errs...))
 }

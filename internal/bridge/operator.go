@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Errors of an operator's commands.
@@ -73,10 +74,7 @@ func (b *Bridges) catchUp(ctx context.Context) error {
 
 // Config returns the cluster's bridges as a bridges.toml.
 func (b *Bridges) Config() string {
-	var tables []string
-	for _, s := range b.view.Load().All {
-		tables = append(tables, s.Config)
-	}
+	tables := container.Map(b.view.Load().All, func(s replica.Bridge) string { return s.Config })
 	return strings.Join(tables, "\n")
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Status is what one node knows about a bridge. The counters begin with the node's start or the bridge's last change.
@@ -45,11 +46,7 @@ type Status struct {
 
 // Status returns what this node knows about each bridge, sorted by name. It does not wait for the state machine.
 func (b *Bridges) Status() []Status {
-	all := []Status{}
-	for _, r := range *b.runners.Load() {
-		all = append(all, r.status())
-	}
-	return all
+	return container.Map(*b.runners.Load(), (*runner).status)
 }
 
 func (r *runner) status() Status {
@@ -153,12 +150,9 @@ func (b *Bridges) List(ctx context.Context) Overview {
 }
 
 func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status]) Bridge {
-	v := Bridge{Name: state.Name, Place: state.Position, Bytes: b.backlog(state), Skipped: []Loss{}, Unfit: []Unfit{}}
+	v := Bridge{Name: state.Name, Place: state.Position, Bytes: b.backlog(state), Skipped: container.Map(state.Losses, lossOf), Unfit: []Unfit{}}
 	if p, err := spec.Of(&state.BridgeSpec); err == nil {
 		v.Kind, v.Limit = p.Kind, p.Limit.Bytes()
-	}
-	for _, l := range state.Losses {
-		v.Skipped = append(v.Skipped, lossOf(l))
 	}
 	if state.Term != 0 {
 		v.Owner, v.Problem = &state.Owner, "its owner does not answer"

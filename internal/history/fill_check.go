@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
@@ -116,13 +117,7 @@ func (o *answers) common(segments []*segment) uint64 {
 
 // agree reports whether the function same returns true for at least o.enough of the segments.
 func (o *answers) agree(segments []*segment, same func(*segment) bool) bool {
-	count := 0
-	for _, g := range segments {
-		if same(g) {
-			count++
-		}
-	}
-	return count >= o.enough
+	return container.Count(segments, same) >= o.enough
 }
 
 // needed reports for each topic in a segment, starting at the given index, whether this node stores the topic's payloads.

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
@@ -162,11 +163,7 @@ func List(path string) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := make([]Entry, len(a.names))
-	for i, name := range a.names {
-		list[i] = Entry{name, a.limits[name]}
-	}
-	return list, nil
+	return container.Map(a.names, func(name string) Entry { return Entry{name, a.limits[name]} }), nil
 }
 
 // Remove removes a user from the file, and keeps everything else.

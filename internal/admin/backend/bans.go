@@ -8,22 +8,18 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // bans gives the admin API access to the broker's bans. It implements admin.Bans.
 type bans struct{ *Parts }
 
 func (b bans) List() []admin.Ban {
-	entries := b.Broker.Bans()
-	all := make([]admin.Ban, len(entries))
-	for i := range entries {
-		all[i] = b.show(&entries[i])
-	}
-	return all
+	return container.Map(b.Broker.Bans(), b.show)
 }
 
-func (b bans) show(e *replica.BanEntry) admin.Ban {
-	return admin.Ban{Kind: e.Kind.String(), Value: e.Value, Reason: e.Reason, Node: e.Node, Until: b.Broker.BanEnds(e)}
+func (b bans) show(e replica.BanEntry) admin.Ban {
+	return admin.Ban{Kind: e.Kind.String(), Value: e.Value, Reason: e.Reason, Node: e.Node, Until: b.Broker.BanEnds(&e)}
 }
 
 func (b bans) Add(ctx context.Context, r admin.BanRequest) (admin.Ban, error) {
@@ -41,7 +37,7 @@ func (b bans) Add(ctx context.Context, r admin.BanRequest) (admin.Ban, error) {
 	case err != nil:
 		return admin.Ban{}, err
 	}
-	return b.show(&e), nil
+	return b.show(e), nil
 }
 
 func (b bans) Remove(ctx context.Context, kind, value string) error {

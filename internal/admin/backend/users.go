@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/users/sources"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // clusterUsers gives the admin API access to the users of the cluster. It implements admin.Users.
@@ -18,11 +19,8 @@ type clusterUsers struct{ store *replicated.Store }
 
 func (c clusterUsers) List(after string) admin.UserList {
 	page, more := c.store.List(after)
-	list := admin.UserList{Users: make([]admin.User, len(page)), More: more}
-	for i := range page {
-		list.Users[i] = c.show(page[i].Name, &page[i].User)
-	}
-	return list
+	shown := container.Map(page, func(u replicated.Listed) admin.User { return c.show(u.Name, &u.User) })
+	return admin.UserList{Users: shown, More: more}
 }
 
 func (c clusterUsers) show(name string, u *replicated.User) admin.User {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -194,13 +195,8 @@ func (a *Recovery) count(now int64) (forgotten, unsettled int) {
 
 // waiting returns how many other members wait for a new epoch. If that is more than the number of faulty members tolerated, at least one of
 // them is correct, so a new epoch is really needed. This member then waits too, even if it lacks reports from members that lost events.
-func (a *Recovery) waiting() (count int) {
-	for member := range a.others {
-		if a.others[member].report.Waits {
-			count++
-		}
-	}
-	return count
+func (a *Recovery) waiting() int {
+	return container.Count(a.others, func(o peer) bool { return o.report.Waits })
 }
 
 // Known returns a member's latest report, and whether it is still valid.

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // The machine levels. docs/internals/disk.md lists what each one adds. No release has used the levels 2 to 5.
@@ -72,11 +73,8 @@ func PromisesSuffice(members int, level uint64, now int64, promises []event.Leve
 }
 
 // countExcluding counts the promises that exclude all of the missing members.
-func countExcluding(promises []event.LevelPromise, missing []int) (count int) {
-	for i := range promises {
-		if !slices.ContainsFunc(missing, func(m int) bool { return !slices.Contains(promises[i].Without, m) }) {
-			count++
-		}
-	}
-	return count
+func countExcluding(promises []event.LevelPromise, missing []int) int {
+	return container.Count(promises, func(p event.LevelPromise) bool {
+		return !slices.ContainsFunc(missing, func(m int) bool { return !slices.Contains(p.Without, m) })
+	})
 }

@@ -17,6 +17,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // ErrRemoved means that a node was a member, but is not in the present list.
@@ -50,11 +51,7 @@ func (l *List) Size() event.Members { return event.Members(len(l.Members)) }
 
 // Keys returns the members' keys, by slot.
 func (l *List) Keys() []*ecdsa.PublicKey {
-	keys := make([]*ecdsa.PublicKey, len(l.Members))
-	for i, m := range l.Members {
-		keys[i] = m.Key
-	}
-	return keys
+	return container.Map(l.Members, func(m Member) *ecdsa.PublicKey { return m.Key })
 }
 
 // Numbers returns the numbers of the members in these slots.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // ReadACL returns the rules of an access list in EMQX's JSON form.
@@ -28,15 +29,11 @@ func WriteACL(rules []users.Rule) json.RawMessage {
 	if len(rules) == 0 {
 		return nil
 	}
-	list := make([]entry, len(rules))
-	for i := range rules {
-		list[i] = entryOf(&rules[i])
-	}
-	acl, _ := json.Marshal(list) // cannot fail for these types
+	acl, _ := json.Marshal(container.Map(rules, entryOf)) // cannot fail for these types
 	return acl
 }
 
-func entryOf(r *users.Rule) entry {
+func entryOf(r users.Rule) entry {
 	e := entry{Permission: "deny", Action: "all", Topic: r.Filter}
 	if r.Allow {
 		e.Permission = "allow"
@@ -161,10 +158,7 @@ func (g *Grant) addEntry(e *entry, who *subject) error {
 // empty field means that there is no condition.
 func asField(value any) string {
 	if list, _ := value.([]any); len(list) > 0 {
-		all := make([]string, len(list))
-		for i, one := range list {
-			all[i] = fmt.Sprint(one)
-		}
+		all := container.Map(list, func(one any) string { return fmt.Sprint(one) })
 		value = strings.Join(all, ",")
 	}
 	switch value {

@@ -23,6 +23,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/users/replicated"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
@@ -179,12 +180,7 @@ func shareDeadline(ctx context.Context, n int) (context.Context, context.CancelF
 
 // Status returns the counters of each source.
 func (s *Sources) Status() []Status {
-	list := s.all()
-	all := make([]Status, len(list))
-	for i, m := range list {
-		all[i] = m.status()
-	}
-	return all
+	return container.Map(s.all(), (*managed).status)
 }
 
 // Close closes all connections. Call it after Run has returned.

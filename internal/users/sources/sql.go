@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // sqlTable has the settings of sources that are asked in SQL.
@@ -171,10 +173,7 @@ func (t *table) query(key, text string, parameter func(n int) string, columns []
 }
 
 func (q *query) run(ctx context.Context, conn *sql.Conn, l *Login) (all []fields, err error) {
-	values := make([]any, len(q.parameters))
-	for i, p := range q.parameters {
-		values[i] = p.fill(l)
-	}
+	values := container.Map(q.parameters, func(p template) any { return p.fill(l) })
 	rows, err := conn.QueryContext(ctx, q.text, values...)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,20 @@
+package container
+
+// Map returns the result of f for each item. The slice is never nil, so JSON shows an empty one as [].
+func Map[T, U any](items []T, f func(T) U) []U {
+	results := make([]U, len(items))
+	for i, item := range items {
+		results[i] = f(item)
+	}
+	return results
+}
+
+// Count returns how many items satisfy f.
+func Count[T any](items []T, f func(T) bool) (count int) {
+	for _, item := range items {
+		if f(item) {
+			count++
+		}
+	}
+	return count
+}
