@@ -107,12 +107,7 @@ func (p *Poll) approved(digest event.Domain) *List {
 // ready.
 func (p *Poll) decide(present, l *List) *Poll {
 	t, leaving := p.tally(l), Numbers(present.Without(l))
-	able := len(t.Ready)
-	for _, member := range t.Approved {
-		if !slices.Contains(leaving, member) {
-			able++
-		}
-	}
+	able := len(t.Ready) + len(except(t.Approved, leaving))
 	if len(t.Approved) < present.Size().Quorum() || able < l.Size().Quorum() {
 		return p
 	}
