@@ -41,12 +41,11 @@ func Record(name, hash string) string {
 	return fmt.Sprintf("[users.%s]\npassword-hash = %q\n", tomlKey(name), hash)
 }
 
+var needsQuotes = regexp.MustCompile(`[^\w-]`)
+
 // tomlKey quotes a name that is not a bare key. Go escapes valid names in the same way as TOML.
 func tomlKey(name string) string {
-	bare := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_'
-	}
-	if strings.ContainsFunc(name, func(r rune) bool { return !bare(r) }) {
+	if needsQuotes.MatchString(name) {
 		return strconv.Quote(name)
 	}
 	return name

@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -38,10 +39,7 @@ type permissions struct {
 
 // of returns the user's rules, or the rules for users without an entry.
 func (p *permissions) of(user string) *Rules {
-	if rules, ok := p.users[Normal(user)]; ok {
-		return rules
-	}
-	return p.others
+	return cmp.Or(p.users[Normal(user)], p.others)
 }
 
 func parsePermissions(path string, data []byte) (*permissions, error) {
@@ -80,9 +78,7 @@ func parsePermissions(path string, data []byte) (*permissions, error) {
 	if err := wrong.err(); err != nil {
 		return nil, err
 	}
-	if rules, ok := p.users[Everyone]; ok {
-		p.others = rules
-	}
+	p.others = cmp.Or(p.users[Everyone], p.others)
 	return p, nil
 }
 

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -84,9 +85,6 @@ func (d *denials) classify(records []connector.Record, key []int, before int, la
 		delete(d.records, r.ID)
 		return &connector.Refusal{Reason: cause.Error()}, false
 	}
-	if first.IsZero() {
-		first = now
-	}
-	d.records[r.ID] = denial{first, now}
+	d.records[r.ID] = denial{cmp.Or(first, now), now}
 	return cause, untried
 }

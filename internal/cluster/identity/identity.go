@@ -11,6 +11,7 @@
 package identity
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
@@ -201,8 +202,5 @@ type Config struct {
 func (c *Config) file(name string) string { return filepath.Join(c.Dir, name) }
 
 func (c *Config) nodeDataDir(node int) string {
-	if c.DataDir != "" {
-		return c.DataDir
-	}
-	return filepath.Join(c.Dir, "data", strconv.Itoa(node))
+	return cmp.Or(c.DataDir, filepath.Join(c.Dir, "data", strconv.Itoa(node)))
 }

@@ -1,6 +1,7 @@
 package mosquitto
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -96,9 +97,7 @@ func parseRule(s string) (users.Rule, error) {
 func (a *acl) rules(v Version, user, client string) []users.Rule {
 	own := &a.anonymous
 	if user != "" {
-		if own = a.users[user]; own == nil {
-			own = &rights{}
-		}
+		own = cmp.Or(a.users[user], &rights{})
 	}
 	list := []users.Rule{}
 	add := func(rules []users.Rule, fill func(string) string) {

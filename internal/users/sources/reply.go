@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"mime"
 	"net/url"
 	"strconv"
@@ -116,13 +117,9 @@ func isPositive(text string) bool {
 
 // textOf returns a JSON text, number or boolean as a text.
 func textOf(value any) (text string, ok bool) {
-	switch v := value.(type) {
-	case string:
-		return v, true
-	case json.Number:
-		return v.String(), true
-	case bool:
-		return strconv.FormatBool(v), true
+	switch value.(type) {
+	case string, json.Number, bool:
+		return fmt.Sprint(value), true
 	}
 	return "", false
 }
