@@ -81,12 +81,17 @@ func candidates[V any](q *SubscriptionQuery, all iter.Seq[V], subscribers func(s
 	}
 }
 
-// visit calls the function found if a subscription matches the query, and reports whether to continue.
-func (q *SubscriptionQuery) visit(client string, s replica.Subscription, goOn func() bool, found func(key)) bool {
-	if q.matches(s) {
-		found(key{text: s.Filter, client: client})
+// visit passes the keys of a client's matching subscriptions to found. It reports whether the scan may continue.
+func (q *SubscriptionQuery) visit(client string, all iter.Seq[replica.Subscription], goOn func() bool, found func(key)) bool {
+	for s := range all {
+		if q.matches(s) {
+			found(key{text: s.Filter, client: client})
+		}
+		if !goOn() {
+			return false
+		}
 	}
-	return goOn()
+	return true
 }
 
 // localSubscriptions returns the functions that list the subscriptions which are not replicated, and which only this node has.
@@ -95,12 +100,8 @@ func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	return source[SubscriptionQuery, Subscription]{
 		scan: func(_ *replica.Machine, q *SubscriptionQuery, goOn func() bool, found func(key)) {
 			for v := range candidates(q, b.Views(), b.Subscribers, b.View) {
-				if q.matchesClient(v.ID(), self) {
-					for s := range v.Subscriptions() {
-						if !q.visit(v.ID(), s, goOn, found) {
-							return
-						}
-					}
+				if q.matchesClient(v.ID(), self) && !q.visit(v.ID(), v.Subscriptions(), goOn, found) {
+					return
 				}
 				if !goOn() {
 					return
@@ -126,12 +127,8 @@ func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscriptio
 				return
 			}
 			for v := range candidates(q, m.ViewSessions(), m.Subscribers, m.ViewSession) {
-				if v.Subscriptions > 0 && q.matchesClient(v.ClientID, v.Node) {
-					for s := range m.ViewSubscriptions(v.ClientID) {
-						if !q.visit(v.ClientID, s, goOn, found) {
-							return
-						}
-					}
+				if v.Subscriptions > 0 && q.matchesClient(v.ClientID, v.Node) && !q.visit(v.ClientID, m.ViewSubscriptions(v.ClientID), goOn, found) {
+					return
 				}
 				if !goOn() {
 					return
