@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
@@ -40,11 +41,7 @@ func (b *Book) Domain() event.Domain { return event.Domain(b.Hash()) }
 
 // Keys returns the members' keys.
 func (b *Book) Keys() []*ecdsa.PublicKey {
-	keys := make([]*ecdsa.PublicKey, len(b.Members))
-	for i, m := range b.Members {
-		keys[i] = m.Key
-	}
-	return keys
+	return container.Map(b.Members, func(m Member) *ecdsa.PublicKey { return m.Key })
 }
 
 // Find returns the index of the member that has the given key.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A cluster is identified by the hash of the book that it was created with (the founding book). Its members are identified by their keys
@@ -106,10 +107,7 @@ func (e *KeysError) Error() string {
 const maxNamed = 4
 
 func fingerprints(keys []*ecdsa.PublicKey) string {
-	var names []string
-	for _, key := range keys[:min(len(keys), maxNamed)] {
-		names = append(names, Fingerprint(key))
-	}
+	names := container.Map(keys[:min(len(keys), maxNamed)], Fingerprint)
 	if more := len(keys) - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("%d more", more))
 	}

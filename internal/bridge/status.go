@@ -137,16 +137,12 @@ type Unfit struct {
 
 // List asks all nodes for their status, and combines the answers.
 func (b *Bridges) List(ctx context.Context) Overview {
-	list := Overview{Bridges: []Bridge{}, Silent: []rpc.Silent{}}
 	if len(b.view.Load().All) == 0 {
-		return list
+		return Overview{Bridges: []Bridge{}, Silent: []rpc.Silent{}}
 	}
 	answers, silent := b.status.All(ctx, &struct{}{})
-	for _, s := range b.view.Load().All {
-		list.Bridges = append(list.Bridges, b.combine(&s, answers))
-	}
-	list.Silent = silent
-	return list
+	all := container.Map(b.view.Load().All, func(s replica.Bridge) Bridge { return b.combine(&s, answers) })
+	return Overview{Bridges: all, Silent: silent}
 }
 
 func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status]) Bridge {

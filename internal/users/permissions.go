@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
@@ -143,9 +144,6 @@ func (m *errorList) add(key string, err error) {
 // err returns all errors joined into one, sorted by line, or nil.
 func (m *errorList) err() error {
 	slices.SortStableFunc(m.errs, func(a, b *tomlfile.Error) int { return a.Line - b.Line })
-	all := make([]error, len(m.errs))
-	for i, err := range m.errs {
-		all[i] = err
-	}
+	all := container.Map(m.errs, func(err *tomlfile.Error) error { return err })
 	return errors.Join(all...)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // maxPageBytes limits the size of a page of retained messages, even if it then has fewer rows than requested.
@@ -73,7 +74,7 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 		}
 		return cursor == ""
 	}
-	page := Scroll[Message]{Data: []Message{}}
+	var page Scroll[Message]
 	err := c.walk(ctx, func(m *replica.Machine, goOn func() bool) {
 		for after, more := q.Cursor, true; more && cursor == ""; {
 			if after, more = m.SomeRetained(q.Filter, after, new(16), take); !goOn() {
@@ -82,9 +83,7 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 		}
 		page.Meta = scrolled(m, cursor)
 	}, nil)
-	for i := range found {
-		page.Data = append(page.Data, c.showRetained(&found[i], q.Payloads))
-	}
+	page.Data = container.Map(found, func(r replica.Retained) Message { return c.showRetained(&r, q.Payloads) })
 	return page, err
 }
 

@@ -1,4 +1,4 @@
-// Package container has two generic queues, FIFO and the priority queue Heap, and lets maps shrink.
+// Package container has two generic queues, FIFO and the priority queue Heap, has helpers for slices, and lets maps shrink.
 package container
 
 // block is the number of items in each block of a long FIFO.
