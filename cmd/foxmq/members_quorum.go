@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -31,10 +32,7 @@ func newQuorumForecast(present, next *membership.List, seen *admin.MemberList) *
 	newcomers := next.Without(present)
 	proposal, _ := seen.List.Proposal(next.ID())
 	for _, m := range present.Members {
-		var state admin.Member
-		if i := slices.IndexFunc(seen.Members, func(s admin.Member) bool { return s.Node == m.Number }); i >= 0 {
-			state = seen.Members[i]
-		}
+		state := container.Find(seen.Members, func(s admin.Member) bool { return s.Node == m.Number })
 		stays := next.Find(m.Key) >= 0
 		switch {
 		case !state.Connected:

@@ -2,7 +2,6 @@ package bridge
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/spec"
@@ -85,10 +84,7 @@ func (o *owner) describe(s *Status) {
 
 // find returns the status of the named bridge, or the zero Status if it is not in the list.
 func find(all []Status, name string) Status {
-	if i := slices.IndexFunc(all, func(s Status) bool { return s.Name == name }); i >= 0 {
-		return all[i]
-	}
-	return Status{}
+	return container.Find(all, func(s Status) bool { return s.Name == name })
 }
 
 // Overview is what all nodes know about the bridges.

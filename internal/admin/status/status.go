@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	rtmetrics "runtime/metrics"
-	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
@@ -26,6 +25,7 @@ import (
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/sources"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Status is the body of /status. Every number in it or in one of its parts needs a metric in table.go; a test checks that.
@@ -162,20 +162,13 @@ func (s *Status) SetLimits(own Limits) {
 
 // use returns how much of a limit is used, in per cent.
 func (s *Status) use(name string) int {
-	for _, l := range s.Limits {
-		if l.Name == name {
-			return percent(l.Used, l.Max)
-		}
-	}
-	return 0
+	l := container.Find(s.Limits, func(l inspect.Limit) bool { return l.Name == name })
+	return percent(l.Used, l.Max)
 }
 
 // PeerView returns this node's view of a member, or the zero value if the status has no entry for that member.
 func (s *Status) PeerView(member int) node.PeerStatus {
-	if i := slices.IndexFunc(s.Node.Peers, func(p node.PeerStatus) bool { return p.Member == member }); i >= 0 {
-		return s.Node.Peers[i]
-	}
-	return node.PeerStatus{}
+	return container.Find(s.Node.Peers, func(p node.PeerStatus) bool { return p.Member == member })
 }
 
 // Members returns the members of a list as the node sees them.
@@ -194,11 +187,8 @@ func (s *Status) member(number int) admin.Member {
 	if number == s.Member {
 		return admin.Member{Node: number, Self: true, Connected: true, Speaks: s.Node.Level.Speaks}
 	}
-	m := admin.Member{Node: number}
-	if i := slices.IndexFunc(s.Peers, func(p gossip.PeerStatus) bool { return p.Member == number }); i >= 0 {
-		p := &s.Peers[i]
-		m.Connected, m.Seconds, m.RTT = p.Connected, int64(p.For.Seconds()), milliseconds(p.RTT)
-	}
+	link := container.Find(s.Peers, func(p gossip.PeerStatus) bool { return p.Member == number })
+	m := admin.Member{Node: number, Connected: link.Connected, Seconds: int64(link.For.Seconds()), RTT: milliseconds(link.RTT)}
 	p := s.PeerView(number)
 	m.Lag, m.Speaks, m.Forks, m.Unresponsive = p.Lag, p.Speaks, p.Forks, p.Unresponsive
 	if p.ClockAhead != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const maxLogin = 8 << 10 // bytes of the form
@@ -147,12 +148,7 @@ func (s *Sessions) find(cookie string) *session {
 	key := sha256.Sum256([]byte(cookie))
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, found := range s.all {
-		if found.key == key && time.Now().Before(found.ends) {
-			return found
-		}
-	}
-	return nil
+	return container.Find(s.all, func(found *session) bool { return found.key == key && time.Now().Before(found.ends) })
 }
 
 func (s *Sessions) end(which *session) {

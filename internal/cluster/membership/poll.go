@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // ReadyFor is how long a joining member counts as ready, in ns. The period starts at the consensus time up to which that member has applied
@@ -95,12 +96,7 @@ func (p *Poll) At(now int64) *Poll {
 
 // approved returns the list with that digest if a member has approved it, or nil.
 func (p *Poll) approved(digest event.Domain) *List {
-	for _, a := range p.Approvals {
-		if a.digest == digest {
-			return a.List
-		}
-	}
-	return nil
+	return container.Find(p.Approvals, func(a Approval) bool { return a.digest == digest }).List
 }
 
 // decide decides on l if a supermajority of the present list has approved it, and a supermajority of l's own members has approved it or is

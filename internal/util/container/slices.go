@@ -9,6 +9,16 @@ func Map[T, U any](items []T, f func(T) U) []U {
 	return results
 }
 
+// Find returns the first item that satisfies f, or the zero value if there is none.
+func Find[T any](items []T, f func(T) bool) (none T) {
+	for _, item := range items {
+		if f(item) {
+			return item
+		}
+	}
+	return none
+}
+
 // Count returns how many items satisfy f.
 func Count[T any](items []T, f func(T) bool) (count int) {
 	for _, item := range items {
