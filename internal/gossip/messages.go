@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/cores"
 )
 
 // Buffer sizes of one link (an established connection to a peer), in bytes.
@@ -38,6 +39,8 @@ func (p *peer) useLink() {
 	if l == nil {
 		return
 	}
+	cores.Peers.Add(1)
+	defer cores.Peers.Add(-1)
 	p.connects.Add(1)
 	p.t.bookAnswers.forget(p.number())
 	p.notices.connected.info(p.log(), "peer connected", zap.Stringer("remote_addr", l.conn.RemoteAddr()),

@@ -14,6 +14,10 @@ import (
 // quietWork is the processor time in a second below which a process is quiet. It is busy again once it uses half of its one processor.
 const quietWork = 200 * time.Millisecond
 
+// Peers counts the process's connections to other nodes. Without any, the process keeps its processors: a lone node would save little, and
+// answer bursts a quarter later.
+var Peers atomic.Int32
+
 // available is the value of GOMAXPROCS before it was last lowered.
 var available atomic.Int32
 
@@ -24,7 +28,7 @@ func Count() int { return max(runtime.GOMAXPROCS(0), int(available.Load())) }
 // has used a few milliseconds more, and returns false if it cannot.
 func adapt(ctx context.Context, used func() time.Duration, await func() bool) {
 	for before, works := used(), true; works && pace.Sleep(ctx, time.Second); before = used() {
-		if used()-before >= quietWork {
+		if used()-before >= quietWork || Peers.Load() == 0 {
 			continue
 		}
 		available.Store(int32(runtime.GOMAXPROCS(0)))
@@ -32,7 +36,7 @@ func adapt(ctx context.Context, used func() time.Duration, await func() bool) {
 		for busy := false; works && !busy; {
 			began, before := time.Now(), used()
 			works = await()
-			busy = 2*(used()-before) > time.Since(began)
+			busy = 2*(used()-before) > time.Since(began) || Peers.Load() == 0
 		}
 		runtime.SetDefaultGOMAXPROCS()
 	}

@@ -15,7 +15,9 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 		t.Skip("this machine has one processor")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		steps := []struct{ percent, want int }{{90, all}, {30, all}, {10, 1}, {30, 1}, {60, all}, {30, all}, {0, 1}}
+		steps := []struct{ peers, percent, want int }{
+			{3, 90, all}, {3, 30, all}, {3, 10, 1}, {3, 30, 1}, {3, 60, all}, {3, 30, all}, {3, 0, 1}, {0, 1, all}, {1, 0, 1},
+		}
 		const step = 2500 * time.Millisecond
 		began := time.Now()
 		used := func() (sum time.Duration) {
@@ -30,6 +32,7 @@ func TestProcessorsFollowTheLoad(t *testing.T) {
 			return ctx.Err() == nil
 		})
 		for i, s := range steps {
+			Peers.Store(int32(s.peers))
 			time.Sleep(step)
 			if got := runtime.GOMAXPROCS(0); got != s.want || Count() != all {
 				t.Errorf("step %d: %d of %d processors, want %d of %d", i, got, Count(), s.want, all)
