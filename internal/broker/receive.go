@@ -34,7 +34,7 @@ func (c *client) receive() error {
 		if err := c.handle(packet); err != nil {
 			return err
 		}
-		c.source.Handled.Add(1)
+		c.source.Handled()
 	}
 }
 

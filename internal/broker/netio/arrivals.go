@@ -2,7 +2,6 @@ package netio
 
 import (
 	"net"
-	"runtime"
 	"slices"
 	"sync"
 	"syscall"
@@ -76,7 +75,7 @@ func (a *Arrivals) withDescriptor(s *Source, f func(fd int)) {
 // arrival is a source with unread input.
 type arrival struct {
 	source  *Source
-	handled uint32 // source.Handled at the time when the input was noticed
+	handled uint32 // source.handled at the time when the input was noticed
 }
 
 // unread returns the other sources that have input although their readers have not woken yet. It returns none if there are many.
@@ -90,7 +89,7 @@ func (a *Arrivals) unread(s *Source) (others []arrival) {
 	defer a.mu.Unlock()
 	for _, fd := range ready[:n] {
 		if other := a.sources[fd]; other != nil && other != s && other.parked.Load() {
-			others = append(others, arrival{other, other.Handled.Load()})
+			others = append(others, arrival{other, other.handled.Load()})
 		}
 	}
 	return others
@@ -108,11 +107,24 @@ func (a *Arrivals) LetOthersGo(s *Source) {
 	}
 	s.Pause()
 	defer s.TakeTurn()
-	end := time.Now().Add(arrivalGrace)
+	grace := time.NewTimer(arrivalGrace)
+	defer grace.Stop()
 	for _, other := range others {
-		for other.source.Handled.Load() == other.handled && time.Now().Before(end) {
-			runtime.Gosched()
+		other.source.awaited.CompareAndSwap(nil, new(make(chan struct{})))
+		if done := other.source.awaited.Load(); done != nil && other.source.handled.Load() == other.handled {
+			select { // only yielding would keep this processor from polling the network, which wakes the other reader
+			case <-*done:
+			case <-grace.C:
+				return
+			}
 		}
+	}
+}
+
+// Handled records that the owner has handled a packet, and wakes the readers that wait for that.
+func (s *Source) Handled() {
+	if s.handled.Add(1); s.awaited.Load() != nil {
+		close(*s.awaited.Swap(nil))
 	}
 }
 

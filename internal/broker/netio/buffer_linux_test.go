@@ -13,17 +13,21 @@ import (
 func (idleOwner) CountRead(int)  {}
 func (idleOwner) ForgetMessage() {}
 
-func TestAClosedSocketDoesNotJoinACrowdedLine(t *testing.T) {
+func sockets(t *testing.T) (ours, theirs net.Conn) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	kit.Must(t, err)
 	defer l.Close()
-	theirs, err := net.Dial("tcp", l.Addr().String())
+	theirs, err = net.Dial("tcp", l.Addr().String())
 	kit.Must(t, err)
-	theirs.Close()
-	ours, err := l.Accept()
+	ours, err = l.Accept()
 	kit.Must(t, err)
-	defer ours.Close()
+	t.Cleanup(func() { ours.Close(); theirs.Close() })
+	return ours, theirs
+}
 
+func TestAClosedSocketDoesNotJoinACrowdedLine(t *testing.T) {
+	ours, theirs := sockets(t)
+	theirs.Close()
 	turns := fair.NewTurns(1, TurnWork)
 	holder := turns.Turn(fair.Key{})
 	holder.Take()

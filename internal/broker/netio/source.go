@@ -34,8 +34,9 @@ type Source struct {
 	Deadlines Deadlines       // safe for use by any goroutine
 	socket    syscall.RawConn // the socket under conn; nil if it cannot be polled
 	owner     Owner
-	Handled   atomic.Uint32 // the number of packets handled; the owner increments it
-	parked    atomic.Bool   // the reader waits for a packet to begin
+	handled   atomic.Uint32                 // the number of packets handled
+	awaited   atomic.Pointer[chan struct{}] // closed after the next packet, if another reader waits for it
+	parked    atomic.Bool                   // the reader waits for a packet to begin
 
 	reader      *mqtt.Reader
 	Turn        fair.Turn
