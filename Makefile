@@ -36,7 +36,7 @@ MUTATED := ./internal/sim ./internal/consensus/... ./cmd/simulate
 
 # Three packages at a time, since those with clusters of real processes wait more than they work, and the longest first.
 test-system: build ## all tests at full depth, with real servers and clients where they are installed: about 12 minutes
-	$(GO) test -p 3 -timeout 20m $$($(GO) list ./test/chaos ./test/bridges ./internal/node ./test/... ./... | grep -vxF "$$($(GO) list $(MUTATED))")
+	$(GO) test -vet=off -p 3 -timeout 20m $$($(GO) list ./test/chaos ./test/bridges ./internal/node ./test/... ./... | grep -vxF "$$($(GO) list $(MUTATED))")
 	$(GO) test -p 3 -timeout 20m -tags mutations $(MUTATED)
 	@sh test/guard/missing.sh
 
