@@ -6,6 +6,7 @@ package agreement_test
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -29,8 +30,15 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func newClient(t *testing.T, n *lone.Node) *kit.Raw {
-	return kit.Connect(t, n.Addr, mqtt.Connect{CleanStart: true})
+// startDaemon returns the address of a node in its own process. Clients in the node's process would wait for its garbage collector too.
+func startDaemon(t *testing.T) string {
+	node := cluster.Start(t, 1, "--level-delay", "1s").Nodes[0]
+	node.AwaitList(1)
+	return node.MQTT
+}
+
+func newClient(t *testing.T, addr string) *kit.Raw {
+	return kit.Connect(t, addr, mqtt.Connect{CleanStart: true})
 }
 
 // bystander is a client that uses none of the features.
@@ -92,7 +100,7 @@ func TestManyTimersFallDueTogether(t *testing.T) {
 	if long {
 		timers, lead = 1_000_000, 40*time.Second
 	}
-	n := lone.StartRisen(t)
+	n := startDaemon(t)
 	setter, reader := newClient(t, n), newClient(t, n)
 	reader.Subscribe("t", 0)
 	other, due := bystander{newClient(t, n), t}, time.Now().Add(lead)
@@ -122,12 +130,12 @@ func TestManyClaims(t *testing.T) {
 		clients, each = 1000, 100
 	}
 	const holders = topic.HolderPrefix
-	n := lone.StartRisen(t)
+	n := startDaemon(t)
 	other, early, late := bystander{newClient(t, n), t}, newClient(t, n), newClient(t, n)
 	subscribe(early, holders+"#")
 	early.Expect("SUBACK 00")
 	all := make(crowd, clients)
-	other.during("claiming", reads(early, holders, clients*each, false), all.connect(t, n, func(number int, p *kit.Peer) error {
+	other.during("claiming", reads(early, holders, clients*each, false), all.connect("crowd-", dialer(n), func(number int, p *kit.Peer) error {
 		for i := range each {
 			if err := p.Send(claimPacket(fmt.Sprint(number, "/", i))); err != nil {
 				return err
@@ -143,66 +151,60 @@ func TestManyClaims(t *testing.T) {
 	other.during("leaving", all.leave, reads(early, holders, clients*each, true), reads(late, holders, clients*each, true))
 }
 
+// These clients connect as programs do, since others count against the limit on open files.
 func TestPresenceOfManyClients(t *testing.T) {
 	clients := 500
 	if long {
 		clients = 100_000
 	}
-	n, present := lone.StartRisen(t), topic.Presence(crowdID)
-	other, early, late := bystander{newClient(t, n), t}, newClient(t, n), newClient(t, n)
-	subscribe(early, topic.PresencePrefix+"#")
-	early.Expect("SUBACK 00")
-	all := make(crowd, clients)
-	other.during("connecting", reads(early, present, clients, false), all.connect(t, n, func(int, *kit.Peer) error { return nil }))
-	subscribe(late, topic.PresencePrefix+"#")
-	other.during("listing", reads(late, present, clients, false))
-	other.during("leaving", all.leave, reads(early, present, clients, true), reads(late, present, clients, true))
+	n := lone.StartRisen(t)
+	make(crowd, clients).comeAndGo(t, n.Addr, "$foxmq/crowd-", func() (net.Conn, error) { return n.Dial(t.Context(), "crowd") }, 0)
 }
 
-// Here the crowd has sockets, and the node has its own process. With FOXMQ_LONG each process needs 20,000 open files.
+// With FOXMQ_LONG this needs 20,000 open files in each process, and is repeated with connections that rest.
 func TestPresenceOfManySockets(t *testing.T) {
 	clients, silences := 300, []time.Duration{0}
 	if long {
 		clients, silences = 17_000, append(silences, netio.RestAfter+2*time.Second)
 	}
-	node := cluster.Start(t, 1, "--level-delay", "1s").Nodes[0]
-	node.AwaitList(1)
-	connect := func(id string) *kit.Raw {
-		return kit.Connect(t, node.MQTT, mqtt.Connect{ClientID: id, CleanStart: true})
-	}
-	other, watcher, present := bystander{connect("other"), t}, connect("watcher"), topic.Presence("crowd-")
-	subscribe(watcher, topic.PresencePrefix+"#")
-	watcher.Expect("SUBACK 00")
 	for _, silence := range silences {
-		var all crowd
-		for i := range clients {
-			all = append(all, connect(fmt.Sprint("crowd-", i)).Peer)
-		}
-		kit.Must(t, reads(watcher, present, clients, false)())
-		time.Sleep(silence)
-		other.during(fmt.Sprint("leaving after a silence of ", silence), all.leave, reads(watcher, present, clients, true))
+		n := startDaemon(t)
+		make(crowd, clients).comeAndGo(t, n, "crowd-", dialer(n), silence)
 	}
+}
+
+func dialer(addr string) func() (net.Conn, error) {
+	return func() (net.Conn, error) { return net.Dial("tcp", addr) }
 }
 
 // crowd is many clients.
 type crowd []*kit.Peer
 
-// crowdID begins the client IDs of a crowd.
-const crowdID = "$foxmq/crowd-"
+// comeAndGo watches the presence of the clients while they connect, are silent, and leave.
+func (c crowd) comeAndGo(t *testing.T, addr, idPrefix string, dial func() (net.Conn, error), silence time.Duration) {
+	present := topic.Presence(idPrefix)
+	other, early, late := bystander{newClient(t, addr), t}, newClient(t, addr), newClient(t, addr)
+	subscribe(early, topic.PresencePrefix+"#")
+	early.Expect("SUBACK 00")
+	other.during("connecting", reads(early, present, len(c), false), c.connect(idPrefix, dial, func(int, *kit.Peer) error { return nil }))
+	subscribe(late, topic.PresencePrefix+"#")
+	other.during("listing", reads(late, present, len(c), false))
+	time.Sleep(silence)
+	other.during("leaving", c.leave, reads(early, present, len(c), true), reads(late, present, len(c), true))
+}
 
-// connect returns a job that connects all clients, some at a time, and calls then for each. They connect as programs do, since others
-// count against the limit on open files.
-func (c crowd) connect(t *testing.T, n *lone.Node, then func(number int, p *kit.Peer) error) func() error {
+// connect returns a job that connects all clients, some at a time, and calls then for each.
+func (c crowd) connect(idPrefix string, dial func() (net.Conn, error), then func(number int, p *kit.Peer) error) func() error {
 	return func() error {
 		var connecting errgroup.Group
 		connecting.SetLimit(64)
 		for i := range c {
 			connecting.Go(func() error {
-				conn, err := n.Dial(t.Context(), "crowd")
+				conn, err := dial()
 				if err != nil {
 					return err
 				}
-				p, ack, err := kit.EnterThrough(conn, &mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(crowdID, i), CleanStart: true})
+				p, ack, err := kit.EnterThrough(conn, &mqtt.Connect{Version: mqtt.V5, ClientID: fmt.Sprint(idPrefix, i), CleanStart: true})
 				if err != nil || ack.Code.Failed() {
 					return errors.Join(err, fmt.Errorf("client %d gets %+v", i, ack))
 				}
