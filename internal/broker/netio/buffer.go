@@ -131,7 +131,7 @@ func (s *Source) readRest(p []byte) (n int, err error) {
 	p = p[:min(len(p), TurnWork)]
 	if b.raw == nil {
 		s.Turn.End()
-		n, err = s.conn.Read(p)
+		n, err = s.Deadlines.conn.Read(p)
 		s.TakeTurn()
 		return n, err
 	}
@@ -228,7 +228,7 @@ func (s *Source) WatchHangUp(gone func()) (stop func()) {
 	var stopped atomic.Bool
 	ahead := make(chan firstRead, 1)
 	timer := time.AfterFunc(watchAfter, func() {
-		n, err := s.conn.Read(b.first[:])
+		n, err := s.Deadlines.conn.Read(b.first[:])
 		if n == 0 && err != nil && !stopped.Load() {
 			gone()
 		}
@@ -245,7 +245,7 @@ func (s *Source) WatchHangUp(gone func()) (stop func()) {
 func (s *Source) readFirst() (int, error) {
 	b := &s.buffer
 	if b.ahead == nil {
-		return s.conn.Read(b.first[:])
+		return s.Deadlines.conn.Read(b.first[:])
 	}
 	read := <-b.ahead
 	b.ahead = nil

@@ -30,12 +30,11 @@ const deadlineSlack = 250 * time.Millisecond
 // Source reads packets from a connection, in turns, and enforces the keep alive. Only the connection's reader goroutine uses it,
 // unless a method says otherwise.
 type Source struct {
-	conn      net.Conn
-	Deadlines Deadlines       // safe for use by any goroutine
+	Deadlines Deadlines       // has the connection; safe for use by any goroutine
 	socket    syscall.RawConn // the socket under conn; nil if it cannot be polled
 	owner     Owner
-	handled   atomic.Uint32                 // the number of packets handled
 	awaited   atomic.Pointer[chan struct{}] // closed after the next packet, if another reader waits for it
+	handled   atomic.Uint32                 // the number of packets handled
 	parked    atomic.Bool                   // the reader waits for a packet to begin
 
 	reader      *mqtt.Reader
@@ -63,7 +62,7 @@ type Owner interface {
 
 // Init prepares a Source, which must not be copied afterwards. The key identifies the client for the fair scheduling of turns.
 func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Turns, key fair.Key) {
-	s.conn, s.Deadlines.conn, s.owner = conn, conn, owner
+	s.Deadlines.conn, s.owner = conn, owner
 	s.reader, s.Turn = mqtt.NewReader(nil, 0, maxPacket).Lending(), turns.Turn(key)
 	s.socket, s.buffer.raw = socketOf(conn), rawSocket(conn)
 	s.buffer.fill, s.buffer.more = s.fillBuffer, s.readMore
