@@ -70,6 +70,7 @@ func (p *pages) visit(t *testing.T, chromium string, n *cluster.Node, url string
 	ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
 	cmd := exec.CommandContext(ctx, chromium, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
 		"--user-data-dir="+t.TempDir(), "--ignore-certificate-errors-spki-list="+fingerprint(t, n.Certificate), url)
+	cmd.Stderr = io.Discard // a pipe makes Wait also wait for the browser's children, which may still write to its directory
 	cmd.WaitDelay = kit.Patience
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
