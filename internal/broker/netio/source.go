@@ -1,5 +1,5 @@
 // Package netio reads packets from a client's connection. It enforces the keep alive, schedules the goroutines that read the connections
-// (the readers), and uses sockets directly where that saves memory or system calls.
+// (the readers), paces crowds that leave (Departures), and uses sockets directly where that saves memory or system calls.
 //
 // Only a few readers may handle packets at a time; such a reader "has a turn". A turn ends when the reader has to wait, or after a certain
 // amount of work if other readers want a turn. So TCP's flow control slows down clients that send more than can be handled, and a client

@@ -414,3 +414,31 @@ func TestManyClaimsFillTheWindow(t *testing.T) {
 		t.Errorf("%d bytes are still counted", p.window.used)
 	}
 }
+
+// Holders that leave together share one head start, and a holder that connects again stays behind its own end.
+func TestHoldersThatLeaveLetOthersPass(t *testing.T) {
+	const holders, claims = 1000, 100
+	p := testPool(1 << 20)
+	submit := func(client uint64, cmd replica.Command) {
+		if err := p.TrySubmit(fair.Key{Client: client}, cmd, replica.Token{Owner: client}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	submit(holders, &replica.Tick{})
+	p.waiting.Pop()
+	for i := range uint64(holders) {
+		submit(i, &replica.End{Closure: &replica.Closure{Held: claims}})
+	}
+	submit(holders-1, &replica.Connect{})
+	submit(holders, &replica.Tick{})
+	for place := 0; p.waiting.Len() > 0; place++ {
+		next, _ := p.waiting.Front()
+		if next.token.Owner == uint64(holders) && place > credit/(claims*transactionOverhead)+1 {
+			t.Errorf("the other client waits for %d holders", place)
+		}
+		if next.connect != (p.waiting.Len() == 1) {
+			t.Errorf("the CONNECT is not last: %d wait", p.waiting.Len())
+		}
+		p.waiting.Pop()
+	}
+}

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Adapt lowers GOMAXPROCS to 1 whenever the process is quiet, until ctx ends, unless the variable of that name is set. Its timer counts
-// processor time, so it notices a burst at once, and never wakes an idle process.
+// Adapt lowers GOMAXPROCS to 1 whenever the process is quiet and has peers, until ctx ends, unless the variable of that name is set. Its
+// timer counts processor time, so it notices a burst at once, and never wakes an idle process.
 func Adapt(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") == "" {
 		adapt(ctx, used, workTimer(ctx))

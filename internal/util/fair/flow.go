@@ -18,6 +18,7 @@ type flow[T any] struct {
 	credit   uint64     // head start of a child that was idle: its start time may be this far before the field now
 	now      uint64     // current virtual time: the start time of the child served last; initially equal to credit
 	latest   uint64     // highest finish time of any child
+	spread   uint64     // the earliest start time of the next child that is passed to Queue.Spread
 	arrivals uint64     // number of times that a child has entered the heap
 	heap     []*flow[T] // the children with waiting requests, the next one to serve first
 }

@@ -37,6 +37,15 @@ func (q *Queue[T]) Push(key Key, value T, cost int64) {
 	f.enqueue()
 }
 
+// Spread delays an idle client's next request as if all clients of its address that are passed to Spread were one. Otherwise each client
+// of a crowd would have its own head start, and the whole crowd would go before any client that was served lately.
+func (q *Queue[T]) Spread(key Key, cost int64) {
+	if f := q.client(key); !f.waiting() {
+		f.finish = max(f.finish, f.parent.spread)
+		f.parent.spread = f.parent.due(f.parent.spread) + uint64(cost)
+	}
+}
+
 // Front returns the next request, or nil, and its cost. The pointer is valid until the queue changes.
 func (q *Queue[T]) Front() (value *T, cost int64) {
 	if q.count == 0 {
