@@ -6,6 +6,7 @@ package agreement_test
 import (
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"os"
 	"slices"
@@ -26,6 +27,12 @@ import (
 var long = os.Getenv("FOXMQ_LONG") != ""
 
 func TestMain(m *testing.M) {
+	if addr := os.Getenv(bystanderVariable); addr != "" {
+		if err := standBy(addr); err != nil {
+			log.Fatal(err)
+		}
+		return
+	}
 	defer cluster.Cleanup()
 	m.Run()
 }
@@ -39,36 +46,6 @@ func startDaemon(t *testing.T) string {
 
 func newClient(t *testing.T, addr string) *kit.Raw {
 	return kit.Connect(t, addr, mqtt.Connect{CleanStart: true})
-}
-
-// bystander is a client that uses none of the features.
-type bystander struct {
-	*kit.Raw
-	t *testing.T
-}
-
-// during runs the jobs together. Meanwhile it publishes, and logs how long the acknowledgements take.
-func (b bystander) during(what string, jobs ...func() error) {
-	b.t.Helper()
-	var running errgroup.Group
-	for _, job := range jobs {
-		running.Go(job)
-	}
-	began, done := time.Now(), make(chan error, 1)
-	go func() { done <- running.Wait() }()
-	var waits []time.Duration
-	for len(waits) == 0 || len(done) == 0 {
-		start := time.Now()
-		b.Expect("PUBACK", &mqtt.Publish{Topic: "other", QoS: 1, PacketID: 1})
-		waits = append(waits, time.Since(start))
-		time.Sleep(5 * time.Millisecond)
-	}
-	if err := <-done; err != nil {
-		b.t.Fatalf("%s: %v", what, err)
-	}
-	slices.Sort(waits)
-	b.t.Logf("%s took %v; waits: median %v, 99%% %v, longest %v", what, time.Since(began), waits[len(waits)/2], waits[len(waits)*99/100],
-		slices.Max(waits))
 }
 
 // reads returns a job that reads until messages have come on so many different topics with the prefix. All must be empty, or none.
@@ -90,9 +67,11 @@ func reads(r *kit.Raw, prefix string, count int, empty bool) func() error {
 	}
 }
 
-// subscribe sends a SUBSCRIBE, and does not read the answer.
-func subscribe(r *kit.Raw, filter string) {
-	r.MustSend(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}})
+// subscribes returns a job that sends a SUBSCRIBE, and does not read the answer.
+func subscribes(r *kit.Raw, filter string) func() error {
+	return func() error {
+		return r.Send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: filter}}})
+	}
 }
 
 func TestManyTimersFallDueTogether(t *testing.T) {
@@ -103,7 +82,7 @@ func TestManyTimersFallDueTogether(t *testing.T) {
 	n := startDaemon(t)
 	setter, reader := newClient(t, n), newClient(t, n)
 	reader.Subscribe("t", 0)
-	other, due := bystander{newClient(t, n), t}, time.Now().Add(lead)
+	other, due := newBystander(t, n), time.Now().Add(lead)
 	m := &mqtt.Publish{Topic: "t", Payload: []byte("x"), Forward: mqtt.UserProperties(nil).Add("foxmq-at", due.Format(time.RFC3339Nano))}
 	batch := append(slices.Repeat([]mqtt.Packet{m}, 1000), &mqtt.Publish{Topic: "sync", QoS: 1, PacketID: 1})
 	other.during("setting", func() (err error) {
@@ -131,9 +110,8 @@ func TestManyClaims(t *testing.T) {
 	}
 	const holders = topic.HolderPrefix
 	n := startDaemon(t)
-	other, early, late := bystander{newClient(t, n), t}, newClient(t, n), newClient(t, n)
-	subscribe(early, holders+"#")
-	early.Expect("SUBACK 00")
+	other, early, late := newBystander(t, n), newClient(t, n), newClient(t, n)
+	early.Subscribe(holders+"#", 0)
 	all := make(crowd, clients)
 	other.during("claiming", reads(early, holders, clients*each, false), all.connect("crowd-", dialer(n), func(number int, p *kit.Peer) error {
 		for i := range each {
@@ -146,8 +124,7 @@ func TestManyClaims(t *testing.T) {
 		}
 		return nil
 	}))
-	subscribe(late, holders+"#")
-	other.during("listing", reads(late, holders, clients*each, false))
+	other.during("listing", subscribes(late, holders+"#"), reads(late, holders, clients*each, false))
 	other.during("leaving", all.leave, reads(early, holders, clients*each, true), reads(late, holders, clients*each, true))
 }
 
@@ -183,12 +160,10 @@ type crowd []*kit.Peer
 // comeAndGo watches the presence of the clients while they connect, are silent, and leave.
 func (c crowd) comeAndGo(t *testing.T, addr, idPrefix string, dial func() (net.Conn, error), silence time.Duration) {
 	present := topic.Presence(idPrefix)
-	other, early, late := bystander{newClient(t, addr), t}, newClient(t, addr), newClient(t, addr)
-	subscribe(early, topic.PresencePrefix+"#")
-	early.Expect("SUBACK 00")
+	other, early, late := newBystander(t, addr), newClient(t, addr), newClient(t, addr)
+	early.Subscribe(topic.PresencePrefix+"#", 0)
 	other.during("connecting", reads(early, present, len(c), false), c.connect(idPrefix, dial, func(int, *kit.Peer) error { return nil }))
-	subscribe(late, topic.PresencePrefix+"#")
-	other.during("listing", reads(late, present, len(c), false))
+	other.during("listing", subscribes(late, topic.PresencePrefix+"#"), reads(late, present, len(c), false))
 	time.Sleep(silence)
 	other.during("leaving", c.leave, reads(early, present, len(c), true), reads(late, present, len(c), true))
 }
