@@ -13,6 +13,7 @@
 package faultfs
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"maps"
@@ -202,28 +203,32 @@ func (f *FS) WriteFile(name string, data []byte) {
 	f.moves = slices.DeleteFunc(f.moves, func(m move) bool { return m.add == name || m.remove == name })
 }
 
-// begin starts an operation: it calls the hook and checks for a power loss. If cut is true, power fails during the
-// operation, which may still be done in part. Without an error it returns with the lock held.
-func (f *FS) begin(kind Kind, name string) (cut bool, err error) {
+// do runs an operation with the lock held, unless the hook refuses it or power is lost. If power fails during the operation, op finds
+// f.off set and may still do a part of its work.
+func (f *FS) do(kind Kind, name string, op func() error) (err error) {
 	f.mu.Lock()
 	hook := f.hook
 	f.mu.Unlock()
 	if hook != nil {
-		if err := hook(Op{kind, name}); err != nil {
-			return false, &fs.PathError{Op: "use", Path: name, Err: err}
-		}
+		err = hook(Op{kind, name})
 	}
 	f.mu.Lock()
-	if f.off {
-		f.mu.Unlock()
-		return false, &fs.PathError{Op: "use", Path: name, Err: ErrPower}
+	defer f.mu.Unlock()
+	if err == nil && !f.off {
+		if kind != Open && kind != Read {
+			f.points++
+			f.off = f.points == f.cutAt
+		}
+		err = op()
 	}
-	if kind != Open && kind != Read {
-		f.points++
-		f.off = f.points == f.cutAt
+	if err != nil || f.off {
+		return &fs.PathError{Op: "use", Path: name, Err: cmp.Or(err, ErrPower)}
 	}
-	return f.off, nil
+	return nil
 }
+
+// takesEffect reports whether the running operation takes effect. If power fails during it, chance decides.
+func (f *FS) takesEffect() bool { return !f.off || f.rng.IntN(2) == 0 }
 
 // Open implements vfs.FS.
 func (f *FS) Open(name string, flag int) (vfs.File, error) {
@@ -232,63 +237,50 @@ func (f *FS) Open(name string, flag int) (vfs.File, error) {
 	if flag&(os.O_CREATE|os.O_TRUNC) != 0 {
 		kind = Create
 	}
-	cut, err := f.begin(kind, name)
-	if err != nil {
+	opened := &file{fs: f, name: name, writable: flag&(os.O_RDWR|os.O_WRONLY) != 0}
+	if err := f.do(kind, name, func() error {
+		switch i := f.names[name]; {
+		case f.off && f.rng.IntN(2) == 0: // power fails before anything has changed
+		case i == nil && (flag&os.O_CREATE == 0 || !f.dirs[filepath.Dir(name)]):
+			return fs.ErrNotExist
+		case i == nil && f.capacity >= 0 && f.used() >= f.capacity:
+			return syscall.ENOSPC
+		case i == nil:
+			f.names[name] = &inode{}
+			f.moves = append(f.moves, move{add: name, node: f.names[name]})
+		case flag&os.O_TRUNC != 0 && len(i.data) > 0:
+			i.truncate(0)
+		}
+		opened.node, opened.life = f.names[name], f.life
+		return nil
+	}); err != nil {
 		return nil, err
 	}
-	defer f.mu.Unlock()
-	i := f.names[name]
-	switch {
-	case cut && f.rng.IntN(2) == 0:
-		return nil, pathError("open", name, ErrPower)
-	case i == nil && (flag&os.O_CREATE == 0 || !f.dirs[filepath.Dir(name)]):
-		return nil, pathError("open", name, fs.ErrNotExist)
-	case i == nil && f.capacity >= 0 && f.used() >= f.capacity:
-		return nil, pathError("open", name, syscall.ENOSPC)
-	case i == nil:
-		i = &inode{}
-		f.names[name] = i
-		f.moves = append(f.moves, move{add: name, node: i})
-	case flag&os.O_TRUNC != 0 && len(i.data) > 0:
-		i.truncate(0)
-	}
-	if cut {
-		return nil, pathError("open", name, ErrPower)
-	}
-	return &file{fs: f, name: name, node: i, life: f.life, writable: flag&(os.O_RDWR|os.O_WRONLY) != 0}, nil
+	return opened, nil
 }
 
-func pathError(op, name string, err error) error { return &fs.PathError{Op: op, Path: name, Err: err} }
-
 // List implements vfs.FS.
-func (f *FS) List(dir string) ([]string, error) {
+func (f *FS) List(dir string) (all []string, err error) {
 	dir = filepath.Clean(dir)
-	if _, err := f.begin(Open, dir); err != nil {
-		return nil, err
-	}
-	defer f.mu.Unlock()
-	if !f.dirs[dir] {
-		return nil, pathError("list", dir, fs.ErrNotExist)
-	}
-	var all []string
-	for name := range f.names {
-		if filepath.Dir(name) == dir {
-			all = append(all, filepath.Base(name))
+	err = f.do(Open, dir, func() error {
+		if !f.dirs[dir] {
+			return fs.ErrNotExist
 		}
-	}
+		for name := range f.names {
+			if filepath.Dir(name) == dir {
+				all = append(all, filepath.Base(name))
+			}
+		}
+		return nil
+	})
 	slices.Sort(all)
-	return all, nil
+	return all, err
 }
 
 // MkdirAll implements vfs.FS.
 func (f *FS) MkdirAll(dir string) error {
 	dir = filepath.Clean(dir)
-	if _, err := f.begin(Open, dir); err != nil {
-		return err
-	}
-	defer f.mu.Unlock()
-	f.mkdir(dir)
-	return nil
+	return f.do(Open, dir, func() error { f.mkdir(dir); return nil })
 }
 
 func (f *FS) mkdir(dir string) {
@@ -306,65 +298,46 @@ func (f *FS) Rename(from, to string) error {
 func (f *FS) Remove(name string) error { return f.move(Remove, filepath.Clean(name), "") }
 
 func (f *FS) move(kind Kind, from, to string) error {
-	cut, err := f.begin(kind, from)
-	if err != nil {
-		return err
-	}
-	defer f.mu.Unlock()
-	m := move{remove: from, add: to, node: f.names[from]}
-	switch {
-	case m.node == nil:
-		return pathError("rename or remove", from, fs.ErrNotExist)
-	case !cut || f.rng.IntN(2) == 0:
-		m.apply(f.names)
-		f.moves = append(f.moves, m)
-	}
-	if cut {
-		return pathError("rename or remove", from, ErrPower)
-	}
-	return nil
+	return f.do(kind, from, func() error {
+		m := move{remove: from, add: to, node: f.names[from]}
+		switch {
+		case m.node == nil:
+			return fs.ErrNotExist
+		case f.takesEffect():
+			m.apply(f.names)
+			f.moves = append(f.moves, m)
+		}
+		return nil
+	})
 }
 
 // SyncDir implements vfs.FS.
 func (f *FS) SyncDir(dir string) error {
 	dir = filepath.Clean(dir)
-	cut, err := f.begin(SyncDir, dir)
-	if err != nil {
-		return err
-	}
-	defer f.mu.Unlock()
-	if cut {
-		return pathError("sync", dir, ErrPower)
-	}
-	var rest []move
-	for _, m := range f.moves {
-		if m.in(dir) {
-			m.apply(f.disk)
-		} else {
-			rest = append(rest, m)
+	return f.do(SyncDir, dir, func() error {
+		var rest []move
+		for _, m := range f.moves {
+			if !f.off && filepath.Dir(cmp.Or(m.add, m.remove)) == dir {
+				m.apply(f.disk)
+			} else {
+				rest = append(rest, m)
+			}
 		}
-	}
-	f.moves = rest
-	return nil
+		f.moves = rest
+		return nil
+	})
 }
 
-// inodes returns all files, in memory or on disk, in a deterministic order.
+// inodes returns all files, in memory or on disk, in a deterministic order. A file may occur more than once.
 func (f *FS) inodes() []*inode {
 	var all []*inode
-	seen := map[*inode]bool{}
-	add := func(i *inode) {
-		if !seen[i] {
-			seen[i] = true
-			all = append(all, i)
-		}
-	}
 	for _, names := range []map[string]*inode{f.names, f.disk} {
 		for _, name := range slices.Sorted(maps.Keys(names)) {
-			add(names[name])
+			all = append(all, names[name])
 		}
 	}
 	for _, m := range f.moves {
-		add(m.node)
+		all = append(all, m.node)
 	}
 	return all
 }

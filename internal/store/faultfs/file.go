@@ -2,6 +2,7 @@ package faultfs
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -19,47 +20,36 @@ type file struct {
 	closed   bool // guarded by fs.mu
 }
 
-// begin starts an operation on the file. Without an error it returns with fs.mu held.
-func (f *file) begin(kind Kind) (cut bool, err error) {
-	cut, err = f.fs.begin(kind, f.name)
-	if err != nil {
-		return false, err
-	}
-	if f.closed || f.life != f.fs.life {
-		err = pathError("use", f.name, fs.ErrClosed)
-	} else if kind != Read && !f.writable {
-		err = pathError("use", f.name, syscall.EBADF)
-	}
-	if err != nil {
-		f.fs.mu.Unlock()
-	}
-	return cut, err
+// do runs an operation on the file, if the file allows it; see FS.do.
+func (f *file) do(kind Kind, op func()) error {
+	return f.fs.do(kind, f.name, func() error {
+		switch {
+		case f.closed || f.life != f.fs.life:
+			return fs.ErrClosed
+		case kind != Read && !f.writable:
+			return syscall.EBADF
+		}
+		op()
+		return nil
+	})
 }
 
-func (f *file) ReadAt(p []byte, at int64) (int, error) {
-	if _, err := f.begin(Read); err != nil {
-		return 0, err
-	}
-	defer f.fs.mu.Unlock()
-	return bytes.NewReader(f.node.data).ReadAt(p, at)
+func (f *file) ReadAt(p []byte, at int64) (n int, err error) {
+	refused := f.do(Read, func() { n, err = bytes.NewReader(f.node.data).ReadAt(p, at) })
+	return n, cmp.Or(refused, err)
 }
 
-func (f *file) WriteAt(p []byte, at int64) (int, error) {
-	cut, err := f.begin(Write)
-	if err != nil {
-		return 0, err
-	}
-	defer f.fs.mu.Unlock()
-	n := len(p)
-	if cut {
-		n = f.fs.rng.IntN(n + 1)
-		err = pathError("write", f.name, ErrPower)
-	} else if room := f.room(at); room < int64(n) {
-		n = int(room)
-		err = pathError("write", f.name, syscall.ENOSPC)
-	}
-	if n > 0 {
-		f.node.write(at, p[:n])
+func (f *file) WriteAt(p []byte, at int64) (n int, err error) {
+	err = f.do(Write, func() {
+		if n = int(min(int64(len(p)), f.room(at))); f.fs.off {
+			n = f.fs.rng.IntN(len(p) + 1)
+		}
+		if n > 0 {
+			f.node.write(at, p[:n])
+		}
+	})
+	if err == nil && n < len(p) {
+		err = &fs.PathError{Op: "write", Path: f.name, Err: syscall.ENOSPC}
 	}
 	return n, err
 }
@@ -73,44 +63,30 @@ func (f *file) room(at int64) int64 {
 }
 
 func (f *file) Truncate(size int64) error {
-	cut, err := f.begin(Truncate)
-	if err != nil {
-		return err
-	}
-	defer f.fs.mu.Unlock()
-	if !cut || f.fs.rng.IntN(2) == 0 {
-		f.node.truncate(size)
-	}
-	if cut {
-		return pathError("truncate", f.name, ErrPower)
-	}
-	return nil
+	return f.do(Truncate, func() {
+		if f.fs.takesEffect() {
+			f.node.truncate(size)
+		}
+	})
 }
 
 func (f *file) Sync() error {
-	cut, err := f.begin(Sync)
-	if err != nil {
-		f.fs.mu.Lock()
-		defer f.fs.mu.Unlock()
-		if f.life == f.fs.life && !f.fs.off && !errors.Is(err, ErrPower) {
-			f.node.lose(f.fs.rng)
+	err := f.do(Sync, func() {
+		if !f.fs.off { // otherwise the data survives or not, like any unsynced data
+			f.node.sync()
 		}
-		return err
-	}
+	})
+	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	if cut {
-		return pathError("sync", f.name, ErrPower) // the data survives or not, like any unsynced data
+	if err != nil && f.life == f.fs.life && !f.fs.off && !errors.Is(err, ErrPower) {
+		f.node.lose(f.fs.rng)
 	}
-	f.node.sync()
-	return nil
+	return err
 }
 
-func (f *file) Size() (int64, error) {
-	if _, err := f.begin(Read); err != nil {
-		return 0, err
-	}
-	defer f.fs.mu.Unlock()
-	return int64(len(f.node.data)), nil
+func (f *file) Size() (size int64, err error) {
+	err = f.do(Read, func() { size = int64(len(f.node.data)) })
+	return size, err
 }
 
 // Close implements io.Closer. It fails only if the file is closed already.
@@ -118,7 +94,7 @@ func (f *file) Close() error {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if f.closed {
-		return pathError("close", f.name, fs.ErrClosed)
+		return &fs.PathError{Op: "close", Path: f.name, Err: fs.ErrClosed}
 	}
 	f.closed = true
 	return nil

@@ -2,7 +2,6 @@ package faultfs
 
 import (
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 )
 
@@ -24,10 +23,6 @@ func (m move) apply(names map[string]*inode) {
 	}
 }
 
-func (m move) in(dir string) bool {
-	return m.add != "" && filepath.Dir(m.add) == dir || m.add == "" && filepath.Dir(m.remove) == dir
-}
-
 // loss is a way of losing unsynced data.
 type loss int
 
@@ -46,15 +41,7 @@ func (l loss) kept(rng *rand.Rand, n int) func(i int) bool {
 		end = rng.IntN(n + 1)
 	}
 	return func(i int) bool {
-		switch l {
-		case loseNothing:
-			return true
-		case loseEnd:
-			return i < end
-		case loseRandom:
-			return rng.IntN(2) == 0
-		}
-		return false
+		return l == loseNothing || i < end || l == loseRandom && rng.IntN(2) == 0
 	}
 }
 
