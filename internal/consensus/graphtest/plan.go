@@ -1,6 +1,9 @@
 package graphtest
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"slices"
+)
 
 // plan has the random parameters of a graph.
 type plan struct {
@@ -116,18 +119,13 @@ func draw(rng *rand.Rand, seed uint64) plan {
 
 // refine chooses a random kind of graph and applies it to the plan.
 func (p *plan) refine(rng *rand.Rand) {
-	total := 0
-	for _, k := range kinds {
-		total += k.weight
+	var lots []int
+	for i, k := range kinds {
+		lots = append(lots, slices.Repeat([]int{i}, k.weight)...)
 	}
-	pick := rng.IntN(total)
-	for _, k := range kinds {
-		if pick -= k.weight; pick < 0 {
-			p.kind = k.name
-			k.refine(p, rng)
-			return
-		}
-	}
+	k := kinds[lots[rng.IntN(len(lots))]]
+	p.kind = k.name
+	k.refine(p, rng)
 }
 
 // makeLong changes the plan to a graph with about 60 decided rounds, so that most events become ancient.

@@ -56,15 +56,7 @@ func (o *Oracle) fame(c *vertex) Fame {
 
 // late reports whether a candidate was inserted after a witness two rounds above it.
 func (o *Oracle) late(c *vertex) bool {
-	for _, x := range o.graph {
-		if x == c {
-			return false
-		}
-		if x.witness() && x.round >= c.round+2 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(o.graph[:c.index], func(x *vertex) bool { return x.witness() && x.round >= c.round+2 })
 }
 
 // verdict returns the fame of c that the vote of v decides. If v is one round above c, the result depends on all votes of that round up to

@@ -67,14 +67,9 @@ func (o *Oracle) receive(judges []*vertex) []received {
 func (o *Oracle) ancestors(x *vertex) []bool {
 	found := make([]bool, len(o.graph))
 	found[x.index] = true
-	for todo := []*vertex{x}; len(todo) > 0; {
-		last := todo[len(todo)-1]
-		todo = todo[:len(todo)-1]
-		for _, p := range last.parents {
-			if !found[p.index] {
-				found[p.index] = true
-				todo = append(todo, p)
-			}
+	for _, y := range slices.Backward(o.graph[:x.index+1]) { // children before parents
+		for _, p := range y.parents {
+			found[p.index] = found[p.index] || found[y.index]
 		}
 	}
 	return found

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // facts are the results computed for an event, given the latest judges. See docs/internals/consensus.md, sections Rounds and Seeing.
@@ -33,7 +34,7 @@ func (o *Oracle) computeFacts(x *vertex) {
 	}
 	x.lastSee = o.lastSeen(x)
 	x.stronglySees = o.stronglySeen(x)
-	if count(x.stronglySees, func(w *vertex) bool { return w != nil }) >= o.quorum {
+	if container.Count(x.stronglySees, func(w *vertex) bool { return w != nil }) >= o.quorum {
 		x.round++ // case 6 in docs/internals/consensus.md
 	}
 }
@@ -148,13 +149,4 @@ func firstWitness(x *vertex) *vertex {
 		x = x.parents[slices.IndexFunc(x.parents, func(p *vertex) bool { return p.round == x.round })]
 	}
 	return x
-}
-
-func count(list []*vertex, f func(*vertex) bool) (n int) {
-	for _, x := range list {
-		if f(x) {
-			n++
-		}
-	}
-	return n
 }
