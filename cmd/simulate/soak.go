@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -32,39 +33,27 @@ type soak struct {
 	options
 	w     io.Writer
 	start time.Time
+	used  map[string]uint64 // number of seeds used, by kind
+	large int               // runs with more than smallMembers members
 
 	mu       sync.Mutex
-	kinds    []string          // the kinds of scenario to run in rotation; empty if the seed determines the kind
-	used     map[string]uint64 // number of seeds used, by kind
-	jobs     int
-	large    int // jobs with more than smallMembers members
-	rows     map[string]*row
+	rows     map[string]*row // by kind
+	all      row
+	decided  map[int]int    // the sum of all sim.Result.Decided
 	shrunk   map[string]int // number of failures, by kind and invariant
 	failures []string
 }
 
-// job is one scenario for a worker to run.
-type job struct {
-	number   int
-	scenario sim.Scenario
-}
-
 func newSoak(o options, w io.Writer) *soak {
-	s := &soak{
+	return &soak{
 		options: o,
 		w:       w,
 		start:   time.Now(),
 		used:    map[string]uint64{},
 		rows:    map[string]*row{},
+		decided: map[int]int{},
 		shrunk:  map[string]int{},
 	}
-	if o.minutes > 0 {
-		s.kinds = sim.Kinds()
-		if o.kind != "" {
-			s.kinds = []string{o.kind}
-		}
-	}
-	return s
 }
 
 // run runs scenarios until the time or the seeds are used up, and prints the results.
@@ -74,25 +63,26 @@ func (s *soak) run(ctx context.Context) error {
 		ctx, stop = context.WithTimeout(ctx, time.Duration(s.minutes*float64(time.Minute)))
 		defer stop()
 	}
+	ctx, stopWatching := context.WithCancel(ctx)
+	defer stopWatching()
+	go s.watch(ctx)
 	var workers errgroup.Group
-	for range s.workers {
-		workers.Go(func() error { return s.work(ctx) })
+	workers.SetLimit(max(1, s.workers))
+	for number := 1; ctx.Err() == nil && (s.seeds <= 0 || number <= s.seeds); number++ {
+		sc, err := s.next(number)
+		if err != nil {
+			return errors.Join(err, workers.Wait())
+		}
+		workers.Go(func() error { s.try(sc, number%traceEvery == 0); return nil })
 	}
-	watching, stopWatching := context.WithCancel(context.Background())
-	go s.watch(watching)
-	err := workers.Wait()
-	stopWatching()
-	if err != nil {
-		return err
-	}
-	return s.conclude()
+	return errors.Join(workers.Wait(), s.conclude())
 }
 
 // watch prints the progress periodically, until ctx ends.
 func (s *soak) watch(ctx context.Context) {
 	for pace.Sleep(ctx, progressEvery) {
 		s.mu.Lock()
-		fmt.Fprintf(s.w, "%v: %d runs, %d failures\n", time.Since(s.start).Round(time.Second), s.jobs,
+		fmt.Fprintf(s.w, "%v: %d runs, %d failures\n", time.Since(s.start).Round(time.Second), s.all.runs,
 			len(s.failures))
 		s.mu.Unlock()
 		s.write()
@@ -121,57 +111,36 @@ func (s *soak) write() string {
 	return text
 }
 
-func (s *soak) work(ctx context.Context) error {
-	for ctx.Err() == nil {
-		j, err := s.next()
-		if err != nil || j == nil {
-			return err
+// try runs a scenario and notes the result. If twice is set, it also checks that a second run has the same trace hash.
+func (s *soak) try(sc sim.Scenario, twice bool) {
+	start := time.Now()
+	r, f := sim.Try(sc)
+	took := time.Since(start)
+	if f == nil && twice {
+		var second sim.Result
+		if second, f = sim.Try(sc); f == nil && second.Trace != r.Trace {
+			f = &sim.Failure{Invariant: sim.OneTrace, Detail: "two runs of the scenario took different steps"}
 		}
-		start := time.Now()
-		r, f := sim.Try(j.scenario)
-		took := time.Since(start)
-		if f == nil && j.number%traceEvery == 0 {
-			f = again(j.scenario, r)
-		}
-		s.note(j.scenario, r, f, took)
 	}
-	return nil
+	s.note(sc, r, f, took)
 }
 
-// again runs a scenario a second time, and checks that both runs take the same steps by comparing their trace hashes.
-func again(s sim.Scenario, first sim.Result) *sim.Failure {
-	second, f := sim.Try(s)
-	if f == nil && second.Trace != first.Trace {
-		f = &sim.Failure{Invariant: sim.OneTrace, Detail: "two runs of the scenario took different steps"}
-	}
-	return f
-}
-
-// next returns the next job, or nil if all seeds are used.
-func (s *soak) next() (*job, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.seeds > 0 && s.jobs == s.seeds {
-		return nil, nil
-	}
+// next returns the scenario of the next run, whose number counts from 1. With -minutes, the kinds take turns.
+func (s *soak) next(number int) (sim.Scenario, error) {
 	o := s.options
-	if len(s.kinds) > 0 {
-		o.kind = s.kinds[s.jobs%len(s.kinds)]
+	if kinds := sim.Kinds(); o.minutes > 0 && o.kind == "" {
+		o.kind = kinds[(number-1)%len(kinds)]
 	}
-	s.jobs++
 	for try := 0; ; try++ {
 		seed := s.seed + s.used[o.kind]
 		s.used[o.kind]++
 		sc, err := o.scenario(seed)
-		if err != nil {
-			return nil, err
-		}
 		if sc.Members > smallMembers {
-			if s.minutes > 0 && 10*(s.large+1) > s.jobs && try < drawTries {
+			if s.minutes > 0 && 10*(s.large+1) > number && try < drawTries {
 				continue
 			}
 			s.large++
 		}
-		return &job{s.jobs, sc}, nil
+		return sc, err
 	}
 }

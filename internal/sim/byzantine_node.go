@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // liar makes a node with a real driver behave as a Byzantine member. It sees all events that the driver creates and
@@ -21,7 +22,7 @@ type scheme interface {
 	made(l *liar, e *event.Event)
 	// received is called for each other event that the driver has inserted.
 	received(l *liar, e *event.Event)
-	// show returns the version of an event to send to a peer, or nil to withhold it.
+	// show returns the version of one of the liar's own events to send to a peer, or nil to withhold it.
 	show(l *liar, e *event.Event, to int) *event.Event
 }
 
@@ -37,7 +38,8 @@ func (open) show(_ *liar, e *event.Event, _ int) *event.Event { return e }
 // newSchemer returns the host of a faulty member that uses the named scheme.
 func (w *World) newSchemer(index int, name string) *host {
 	h := w.newHost(index)
-	h.liar = &liar{host: h, scheme: schemes[name](w), forged: make(map[event.ID]bool)}
+	st := container.Find(strategies, func(st strategy) bool { return st.name == name })
+	h.liar = &liar{host: h, scheme: st.start(w), forged: make(map[event.ID]bool)}
 	return h
 }
 
@@ -63,8 +65,11 @@ func (l *liar) censor(to int, m *event.Message) *event.Message {
 	c := *m
 	c.Events = nil
 	for _, e := range m.Events {
-		if shown := l.scheme.show(l, e, to); shown != nil {
-			c.Events = append(c.Events, shown)
+		if e.Creator == l.index {
+			e = l.scheme.show(l, e, to)
+		}
+		if e != nil {
+			c.Events = append(c.Events, e)
 		}
 	}
 	if len(c.Events) == 0 && len(c.Tips) == 0 && len(c.Want) == 0 && !c.Boot && !c.Answer {
@@ -75,24 +80,14 @@ func (l *liar) censor(to int, m *event.Message) *event.Message {
 
 // forge returns a copy of e that was modified by change, or nil if the result is malformed.
 func (l *liar) forge(e *event.Event, change func(f *event.Event)) *event.Event {
-	f := &event.Event{
-		Creator:    e.Creator,
-		Seq:        e.Seq,
-		BirthRound: e.BirthRound,
-		Parents:    slices.Clone(e.Parents),
-		Time:       e.Time,
-		Coin:       e.Coin,
-		Payload:    e.Payload,
-	}
+	f := new(*e)
+	f.Parents, f.Signature = slices.Clone(e.Parents), event.Signature{}
 	change(f)
 	if f.Seal(domain) != nil {
 		return nil
 	}
 	return f
 }
-
-// sibling returns a copy of e with another payload. The two events form a fork.
-func (l *liar) sibling(e *event.Event) *event.Event { return l.forge(e, l.randomPayload) }
 
 // randomPayload gives the event a random payload, so that it differs from the original.
 func (l *liar) randomPayload(f *event.Event) {
@@ -145,12 +140,8 @@ func (l *liar) splitMembers() []bool {
 	n := len(sides)
 	if n > 2 {
 		first := (l.index + 1 + l.w.rng.IntN(n-1)) % n
-		for i := range sides {
-			if i != first && i != l.index {
-				sides[i] = !sides[first]
-				break
-			}
-		}
+		second := container.Find([]int{0, 1, 2}, func(i int) bool { return i != first && i != l.index })
+		sides[second] = !sides[first]
 	}
 	return sides
 }

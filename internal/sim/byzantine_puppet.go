@@ -56,10 +56,7 @@ func (p *puppet) learn(e *event.Event) {
 	p.held[e.ID()] = e
 	p.round = max(p.round, e.BirthRound)
 	list := append(p.known[e.Creator], e)
-	if len(list) > puppetMemory {
-		list = list[1:]
-	}
-	p.known[e.Creator] = list
+	p.known[e.Creator] = list[max(0, len(list)-puppetMemory):]
 }
 
 // answer sends up to 32 of the requested events.

@@ -3,9 +3,9 @@ package sim
 import (
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // equivocator forks at selected events and sends a different branch to each half of the members. Both branches continue
@@ -48,29 +48,21 @@ func (q *equivocator) made(l *liar, e *event.Event) {
 // omits one of e's parents from other members, provided that the round stays the same.
 func (q *equivocator) fork(l *liar, e *event.Event) *event.Event {
 	others := e.OtherParents()
-	if !q.differ || len(others) == 0 {
-		return l.sibling(e)
+	if !q.differ {
+		return l.forge(e, l.randomPayload)
 	}
 	for _, skip := range l.w.rng.Perm(len(others)) {
 		without := slices.DeleteFunc(slices.Clone(e.Parents), func(p event.Parent) bool { return p == others[skip] })
-		if l.preview(without).Round == l.roundOf(e) {
+		ids := container.Map(without, func(p event.Parent) event.ID { return p.ID })
+		if l.driver.Engine().Preview(l.index, ids).Round == l.roundOf(e) {
 			return l.forge(e, func(f *event.Event) { f.Parents = without; l.randomPayload(f) })
 		}
 	}
-	return l.sibling(e)
+	return l.forge(e, l.randomPayload)
 }
 
-// preview asks the engine which round an event of the liar with these parents would have.
-func (l *liar) preview(parents []event.Parent) consensus.Preview {
-	ids := make([]event.ID, len(parents))
-	for i := range parents {
-		ids[i] = parents[i].ID
-	}
-	return l.driver.Engine().Preview(l.index, ids)
-}
-
-func (q *equivocator) show(l *liar, e *event.Event, to int) *event.Event {
-	if q.second != nil && e.Creator == l.index && e.Seq >= q.start && q.branch[e.ID()] != q.sides[to] {
+func (q *equivocator) show(_ *liar, e *event.Event, to int) *event.Event {
+	if q.second != nil && e.Seq >= q.start && q.branch[e.ID()] != q.sides[to] {
 		return nil
 	}
 	return e
@@ -152,8 +144,8 @@ func (h *withholder) received(l *liar, e *event.Event) {
 	h.held = nil
 }
 
-func (h *withholder) show(l *liar, e *event.Event, _ int) *event.Event {
-	if len(h.held) > 0 && e.Creator == l.index && e.Seq >= h.held[0].Seq {
+func (h *withholder) show(_ *liar, e *event.Event, _ int) *event.Event {
+	if len(h.held) > 0 && e.Seq >= h.held[0].Seq {
 		return nil
 	}
 	return e
@@ -171,8 +163,8 @@ func (c *onePeerSender) made(l *liar, _ *event.Event) {
 	}
 }
 
-func (c *onePeerSender) show(l *liar, e *event.Event, to int) *event.Event {
-	if e.Creator == l.index && to != c.confidant {
+func (c *onePeerSender) show(_ *liar, e *event.Event, to int) *event.Event {
+	if to != c.confidant {
 		return nil
 	}
 	return e
@@ -181,20 +173,15 @@ func (c *onePeerSender) show(l *liar, e *event.Event, to int) *event.Event {
 // signer sends each member a different signature of the same event.
 type signer struct{ open }
 
-func (signer) show(l *liar, e *event.Event, to int) *event.Event {
-	if e.Creator != l.index {
-		return e
-	}
-	other := *e
-	other.Signature[0] = byte(37 * to)
-	return &other
+func (signer) show(_ *liar, e *event.Event, to int) *event.Event {
+	return withSignature(*e, byte(37*to))
 }
 
 // forgedOnly withholds the events that the liar's driver has created. Schemes that replace those events embed it.
 type forgedOnly struct{ open }
 
 func (forgedOnly) show(l *liar, e *event.Event, _ int) *event.Event {
-	if e.Creator == l.index && !l.forged[e.ID()] {
+	if !l.forged[e.ID()] {
 		return nil
 	}
 	return e

@@ -8,30 +8,31 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // checker checks the invariants at every step. Unlike a node, it can see the state of all correct nodes.
 type checker struct {
-	w             *World
-	failure       *Failure // the first violation, or nil
-	done          bool
-	logs          []*nodeRecord           // one for each correct node
-	last          int64                   // consensus time of the last ordered transaction
-	events        map[event.ID]*eventInfo // events that correct nodes have inserted
-	sent          map[eventKey]event.ID   // events that correct nodes have sent to others
-	made          int                     // number of events created by correct nodes
-	strong        map[witnessKey]event.ID // witnesses that events of correct nodes strongly see (docs/internals/consensus.md, section Seeing)
-	fame          map[ballot]bool         // whether correct nodes have elected a witness as famous (docs/internals/consensus.md, section Fame)
-	common        state                   // the state after applying all decided rounds
-	shadow        shadow
-	snapshotVotes map[uint64]*snapshotVotes // by round
-	rng           *rand.Rand                // decides when a shadow (check_engines.go) starts; using World.rng would change the run
-	latency       []time.Duration
-	longest       time.Duration     // longest time between the first decisions of two consecutive rounds, while clients submit
-	at            int64             // when the last round was first decided
-	decided       []consensus.Round // each round, as the first correct node decided it
-	digests       []event.ID        // hash of the common log up to each round
-	sequences     [][]sequence      // the state after each round
+	w         *World
+	failure   *Failure // the first violation, or nil
+	done      bool
+	logs      []*nodeRecord           // one for each correct node
+	last      int64                   // consensus time of the last ordered transaction
+	events    map[event.ID]*eventInfo // events that correct nodes have inserted
+	sent      map[eventKey]event.ID   // events that correct nodes have sent to others
+	made      int                     // number of events created by correct nodes
+	strong    map[witnessKey]event.ID // witnesses that events of correct nodes strongly see (docs/internals/consensus.md, section Seeing)
+	fame      map[ballot]bool         // whether correct nodes have elected a witness as famous (docs/internals/consensus.md, section Fame)
+	common    state                   // the state after applying all decided rounds
+	shadow    shadow
+	anchors   map[uint64][32]byte     // by round: the hash of its snapshot
+	voters    map[uint64]map[int]bool // by round: the members that have voted for its snapshot
+	rng       *rand.Rand              // decides when a shadow (check_engines.go) starts; using World.rng would change the run
+	latency   []time.Duration
+	longest   time.Duration     // longest time between the first decisions of two consecutive rounds, while clients submit
+	at        int64             // when the last round was first decided
+	decided   []consensus.Round // each round, as the first correct node decided it
+	sequences [][]sequence      // the state after each round
 }
 
 // eventKey identifies an event of a member that does not fork.
@@ -52,10 +53,8 @@ type eventInfo struct {
 // nodeRecord is the checker's record of one correct node and the rounds that it has decided.
 type nodeRecord struct {
 	host      *host
-	rounds    int            // how many of checker.decided it has decided
-	digest    event.ID       // hash of all rounds that it has decided
-	events    []*event.Event // the events that it inserted, in order
-	ancient   uint64
+	rounds    int               // how many of checker.decided it has decided
+	events    []*event.Event    // the events that it inserted, in order
 	own       uint64            // sequence number of its last own event
 	persisted map[event.ID]bool // events on its disk; true if it has also inserted them
 	born      uint64            // sequence number of its first own event since its process started, 0 before
@@ -64,14 +63,15 @@ type nodeRecord struct {
 
 func newChecker(w *World) *checker {
 	return &checker{
-		w:             w,
-		common:        newState(w.sc.Members),
-		rng:           rand.New(rand.NewPCG(w.sc.Seed, 5)),
-		events:        make(map[event.ID]*eventInfo),
-		sent:          make(map[eventKey]event.ID),
-		strong:        make(map[witnessKey]event.ID),
-		fame:          make(map[ballot]bool),
-		snapshotVotes: make(map[uint64]*snapshotVotes),
+		w:       w,
+		common:  newState(w.sc.Members),
+		rng:     rand.New(rand.NewPCG(w.sc.Seed, 5)),
+		events:  make(map[event.ID]*eventInfo),
+		sent:    make(map[eventKey]event.ID),
+		strong:  make(map[witnessKey]event.ID),
+		fame:    make(map[ballot]bool),
+		anchors: make(map[uint64][32]byte),
+		voters:  make(map[uint64]map[int]bool),
 	}
 }
 
@@ -89,6 +89,14 @@ func (c *checker) fail(invariant, format string, args ...any) {
 	if c.failure == nil {
 		c.failure = &Failure{invariant, fmt.Sprintf(format, args...), time.Duration(c.w.now - startTime), c.w.steps}
 	}
+}
+
+// violates records a node's error as a violation of the invariant. It returns false if err is nil.
+func (h *host) violates(invariant string, err error) bool {
+	if err != nil {
+		h.w.check.fail(invariant, "node %d: %v", h.index, err)
+	}
+	return err != nil
 }
 
 // ready checks the output of a node's driver before the node processes it.
@@ -161,7 +169,9 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	}
 	c.checkNoFork(e)
 	if c.w.sc.Found && c.made == 0 {
-		c.found(e)
+		if late := container.Find(c.logs, func(l *nodeRecord) bool { return !l.host.started }); late != nil {
+			c.fail(FoundedByAll, "node %d creates an event before node %d has started", e.Creator, late.host.index)
+		}
 	}
 	l.own = e.Seq
 	c.made++
@@ -175,15 +185,6 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 			c.fail(Incarnation, "node %d uses incarnation %d, but its first event since the start was number %d", e.Creator, tx.incarnation, l.born)
 		}
 	})
-}
-
-// found checks that all members have started when the first event is made.
-func (c *checker) found(first *event.Event) {
-	for _, l := range c.logs {
-		if !l.host.started {
-			c.fail(FoundedByAll, "node %d creates an event before node %d has started", first.Creator, l.host.index)
-		}
-	}
 }
 
 // chain records an event that its creator sent to another node, and checks that a correct creator does not fork.
@@ -204,15 +205,10 @@ func (c *checker) checkNoFork(e *event.Event) {
 func (c *checker) learn(e *event.Event) *eventInfo {
 	f := &eventInfo{event: e, acked: make([]int64, c.w.sc.Members)}
 	for i := range e.Parents {
-		p := &e.Parents[i]
-		known := c.events[p.ID]
-		if known == nil {
-			continue
-		}
-		k := known.event
-		late := p == e.SelfParent() && k.Time >= e.Time // only faulty members do this; the events are not linked
-		if k.Creator == p.Creator && k.Seq == p.Seq && k.BirthRound == p.BirthRound && !late {
-			f.parents = append(f.parents, known)
+		claim, p := &e.Parents[i], c.events[e.Parents[i].ID]
+		// Only faulty members make false claims, or events that are not later than their previous one.
+		if p != nil && p.event.AsParent() == *claim && (claim != e.SelfParent() || p.event.Time < e.Time) {
+			f.parents = append(f.parents, p)
 		}
 	}
 	c.events[e.ID()] = f
@@ -221,13 +217,10 @@ func (c *checker) learn(e *event.Event) *eventInfo {
 
 // acknowledge records that an event of a correct member descends from f and its ancestors. The argument stamp is that event's time.
 func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
-	stack := []*eventInfo{f}
-	for len(stack) > 0 {
-		f = stack[len(stack)-1]
-		stack = stack[:len(stack)-1]
-		if f.acked[member] == 0 {
-			f.acked[member] = stamp
-			stack = append(stack, f.parents...)
+	if f.acked[member] == 0 {
+		f.acked[member] = stamp
+		for _, p := range f.parents {
+			c.acknowledge(p, member, stamp)
 		}
 	}
 }
@@ -235,9 +228,7 @@ func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
 func (c *checker) status(h *host) {
 	s := h.driver.Status()
 	n := c.w.sc.Members
-	if s.Err != nil {
-		c.fail(EnoughJudges, "node %d: %v", h.index, s.Err)
-	}
+	h.violates(EnoughJudges, s.Err)
 	recent := maxRecent*(n-c.w.sc.liars()) + maxLiar*c.w.sc.liars()
 	if s.Waiting > maxWaiting*n || s.Missing > maxMissing || s.Kept > maxKept+recent {
 		c.fail(BoundedMemory, "node %d holds %d events; %d more are waiting and %d are requested", h.index, s.Kept, s.Waiting, s.Missing)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // expected tracks which events a log must contain when it is opened: all that were appended since the start, without a gap, at least up to
@@ -19,10 +20,7 @@ type expected struct {
 
 // begin records that events are about to be appended. If that succeeds, done must be called.
 func (l *expected) begin(events []*event.Event) {
-	l.begun = l.begun[:0]
-	for _, e := range events {
-		l.begun = append(l.begun, e.ID())
-	}
+	l.begun = container.Map(events, (*event.Event).ID)
 }
 
 func (l *expected) done(synced bool) {

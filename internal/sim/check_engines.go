@@ -8,6 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 	"github.com/foxmq/foxmq/internal/consensus/reference"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -22,9 +23,9 @@ const (
 	shuffleEvery = 5
 )
 
-// crossCheck checks the graph of one correct node with the oracle and with engines that receive it in another order.
+// crossCheck checks the graph of a node that saw the whole run with the oracle and with engines that receive it in another order.
 func (w *World) crossCheck() {
-	l := w.completeRecord()
+	l := container.Find(w.check.logs, func(l *nodeRecord) bool { return !l.host.crashed && l.host.started && !l.forgot })
 	if l == nil || w.check.failure != nil {
 		return
 	}
@@ -34,16 +35,6 @@ func (w *World) crossCheck() {
 	if w.sc.Seed%shuffleEvery == 0 {
 		w.shuffle(l)
 	}
-}
-
-// completeRecord returns the record of a correct node that saw the whole run, or nil.
-func (w *World) completeRecord() *nodeRecord {
-	for _, l := range w.check.logs {
-		if !l.host.crashed && l.host.started && !l.forgot {
-			return l
-		}
-	}
-	return nil
 }
 
 // engine returns an engine without events.
@@ -56,13 +47,12 @@ func (w *World) compareWithReference(events []*event.Event) {
 	fast := w.engine()
 	slow := reference.New(w.sc.Members, consensus.DefaultCoinPeriod, consensus.DefaultRoundsKept)
 	slow.Check()
-	var f, s event.ID // digests of the rounds that the engine (fast) and the oracle (slow) have decided
 	for i, e := range events[:min(len(events), oracleEvents)] {
-		f, s = extendedByAll(f, fast.Insert(e)), extendedByAll(s, slow.Insert(e))
+		same := slices.EqualFunc(fast.Insert(e), slow.Insert(e), agree)
 		if err := slow.Violation(); err != nil {
 			w.check.fail(MatchesReference, "event %d, %v: %v", i, e.ID(), err)
 		}
-		if f != s || fast.Pending() != slow.Pending() {
+		if !same || fast.Pending() != slow.Pending() {
 			w.check.fail(MatchesReference, "results differ after event %d (%v); the engine decided up to round %d, the reference up to %d",
 				i, e.ID(), fast.Pending()-1, slow.Pending()-1)
 		}
@@ -86,22 +76,12 @@ func (w *World) compareRounds(fast *consensus.Engine, slow *reference.Oracle, ev
 	}
 }
 
-// extendedByAll returns the digest of the ordered log after the given rounds.
-func extendedByAll(digest event.ID, rounds []consensus.Round) event.ID {
-	for _, r := range rounds {
-		digest = extended(digest, &r)
-	}
-	return digest
-}
-
 // shuffle inserts a node's events into a new engine in another order, and checks that the engine decides the same rounds.
 func (w *World) shuffle(l *nodeRecord) {
 	g := graphtest.Graph{Seed: w.sc.Seed, Events: l.events}
 	rounds := g.Shuffle(4, 4*len(l.events), w.engine()) // so much disorder that the last event may arrive before the first
-	var digest event.ID
 	for i, r := range rounds {
-		digest = extended(digest, &r)
-		if i >= len(w.check.digests) || digest != w.check.digests[i] {
+		if i >= len(w.check.decided) || !agree(r, w.check.decided[i]) {
 			w.check.fail(AnyArrival, "round %d differs", r.Number)
 			return
 		}
@@ -165,6 +145,5 @@ func (s *shadow) follow(c *checker, r *driver.Ready) {
 
 // equalRounds reports whether two decided rounds are equal, including their stale events.
 func equalRounds(a, b consensus.Round) bool {
-	return extended(event.ID{}, &a) == extended(event.ID{}, &b) &&
-		slices.EqualFunc(a.Stale, b.Stale, func(x, y *event.Event) bool { return x.ID() == y.ID() })
+	return agree(a, b) && slices.EqualFunc(a.Stale, b.Stale, func(x, y *event.Event) bool { return x.ID() == y.ID() })
 }

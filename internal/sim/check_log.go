@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"math"
 	"slices"
 	"time"
@@ -14,41 +12,36 @@ import (
 // order compares a round that a node has decided with the common log (the order that all correct nodes must agree on), or appends it if
 // it is new.
 func (c *checker) order(l *nodeRecord, r *consensus.Round) {
-	digest := extended(l.digest, r)
 	if l.rounds == len(c.decided) {
-		c.extend(r, digest)
+		c.extend(r)
 	}
 	if l.rounds >= len(c.decided) {
 		return
 	}
-	if digest != c.digests[l.rounds] {
-		want := &c.decided[l.rounds]
+	if want := c.decided[l.rounds]; !agree(*r, want) {
 		c.fail(Agreement, "node %d decides round %d with judges %v and %d events, but others with judges %v and %d events",
 			l.host.index, r.Number, r.Judges, len(r.Events), want.Judges, len(want.Events))
 	}
-	l.digest = digest
 	l.rounds++
-	if r.Ancient < l.ancient {
-		c.fail(AncientRises, "node %d lowers the ancient threshold from %d to %d", l.host.index, l.ancient, r.Ancient)
-	}
-	l.ancient = r.Ancient
 	for _, e := range r.Stale {
 		c.recordStale(l, e)
 	}
 }
 
 // extend appends a round to the common log.
-func (c *checker) extend(r *consensus.Round, digest event.ID) {
+func (c *checker) extend(r *consensus.Round) {
 	if r.Number != c.rounds()+1 {
 		c.fail(RoundsInOrder, "round %d follows %d", r.Number, c.rounds())
 		return
+	}
+	if before := c.ancientAfter(c.rounds()); r.Ancient < before {
+		c.fail(AncientRises, "round %d lowers the ancient threshold from %d to %d", r.Number, before, r.Ancient)
 	}
 	if c.at > 0 && !c.w.ended {
 		c.longest = max(c.longest, time.Duration(c.w.now-c.at))
 	}
 	c.at = c.w.now
 	c.decided = append(c.decided, *r)
-	c.digests = append(c.digests, digest)
 	c.judges(r)
 	for i := range r.Events {
 		c.orderEvent(r.Number, &r.Events[i])
@@ -56,21 +49,10 @@ func (c *checker) extend(r *consensus.Round, digest event.ID) {
 	c.takeEffect(r)
 }
 
-// extended returns the digest of the ordered log after one more round. It covers everything on which nodes must agree.
-func extended(digest event.ID, r *consensus.Round) event.ID {
-	b := make([]byte, 0, 64+len(digest)*(len(r.Judges)+2*len(r.Events)))
-	b = binary.BigEndian.AppendUint64(append(b, digest[:]...), r.Number)
-	b = binary.BigEndian.AppendUint64(b, r.Ancient)
-	b = binary.BigEndian.AppendUint64(b, uint64(len(r.Judges)))
-	for i := range r.Judges {
-		b = append(b, r.Judges[i][:]...)
-	}
-	for _, o := range r.Events {
-		id := o.Event.ID()
-		b = append(b, id[:]...)
-		b = binary.BigEndian.AppendUint64(b, uint64(o.Time))
-	}
-	return sha256.Sum256(b)
+// agree reports whether two decided rounds are equal in everything on which nodes must agree.
+func agree(a, b consensus.Round) bool {
+	return a.Number == b.Number && a.Ancient == b.Ancient && slices.Equal(a.Judges, b.Judges) &&
+		slices.EqualFunc(a.Events, b.Events, func(x, y consensus.Ordered) bool { return x.Event.ID() == y.Event.ID() && x.Time == y.Time })
 }
 
 func (c *checker) judges(r *consensus.Round) {
@@ -105,7 +87,7 @@ func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
 	}
 	f.ordered = true
 	for _, p := range f.parents {
-		if !p.ordered && p.event.BirthRound >= c.decidedAncient() {
+		if !p.ordered && p.event.BirthRound >= c.ancientAfter(round-1) {
 			c.fail(ParentFirst, "round %d orders %v before its parent", round, o.Event.ID())
 		}
 	}
@@ -118,12 +100,12 @@ func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
 	c.w.addToTrace('o', int(round), 0, id[:])
 }
 
-// decidedAncient returns the birth round below which events were ancient before the round that is being added.
-func (c *checker) decidedAncient() uint64 {
-	if len(c.decided) < 2 {
+// ancientAfter returns the birth round below which events are ancient after a round of the common log.
+func (c *checker) ancientAfter(round uint64) uint64 {
+	if round == 0 {
 		return 1
 	}
-	return c.decided[len(c.decided)-2].Ancient
+	return c.decided[round-1].Ancient
 }
 
 // timeInRange checks that an event's consensus time lies within the times at which correct nodes first created a descendant of it, unless
@@ -162,15 +144,11 @@ func (c *checker) rejoin(h *host, f *diskEvents) {
 	l, s := h.log, h.disk.snapshot()
 	before := l.persisted
 	l.persisted = make(map[event.ID]bool)
-	l.rounds, l.digest, l.ancient, l.own = 0, event.ID{}, 0, 0
-	if s.Round > 0 {
-		l.rounds = int(s.Round)
-		l.digest, l.ancient = c.digests[s.Round-1], c.decided[s.Round-1].Ancient
-	}
+	l.rounds, l.own = int(s.Round), 0
 	for _, e := range h.disk.all(f) {
 		switch {
 		case l.persisted[e.ID()]: // it is in the snapshot and in the log
-		case e.BirthRound >= max(1, l.ancient) && slices.ContainsFunc(s.Last, func(x *event.Event) bool { return x.ID() == e.ID() }):
+		case e.BirthRound >= c.ancientAfter(s.Round) && slices.ContainsFunc(s.Last, func(x *event.Event) bool { return x.ID() == e.ID() }):
 			l.persisted[e.ID()] = false
 		case !before[e.ID()]:
 			c.persist(l, e)

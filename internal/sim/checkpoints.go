@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/sim/picture"
@@ -23,11 +26,7 @@ func (h *host) rotate(r *driver.Ready) bool {
 	}
 	s := r.Snapshots[h.w.checkpointRand.IntN(len(r.Snapshots))]
 	c, err := h.disk.rotate(&s)
-	if h.crashedInIO() {
-		return false
-	}
-	if h.stuck = err != nil; h.stuck {
-		h.retryLater()
+	if !h.stored(err) {
 		return false
 	}
 	h.taking = c
@@ -74,29 +73,19 @@ func (h *host) committed(err error) {
 	h.crashPoint()
 }
 
-// snapshotVotes holds the votes of correct nodes on the snapshot of a round.
-type snapshotVotes struct {
-	anchor [32]byte
-	voters map[int]bool // the members that have voted
-}
-
 // certify records a node's vote for the snapshot of a round that it has applied, and checks that all nodes have the same snapshot.
 func (c *checker) certify(h *host, s *driver.Snapshot) {
-	v := c.snapshotVotes[s.Round]
-	if v == nil || c.compares(h, s.Round) {
+	if first, known := c.anchors[s.Round]; !known || c.compares(h, s.Round) {
 		if err := s.Check(c.w.sc.Members); err != nil {
 			c.fail(AnchorsAgree, "node %d takes a snapshot of round %d: %v", h.index, s.Round, err)
 		}
-		anchor := s.Anchor()
-		if v == nil {
-			v = &snapshotVotes{anchor: anchor, voters: make(map[int]bool)}
-			c.snapshotVotes[s.Round] = v
-		}
-		if anchor != v.anchor {
+		if !known {
+			c.anchors[s.Round], c.voters[s.Round] = s.Anchor(), map[int]bool{}
+		} else if s.Anchor() != first {
 			c.fail(AnchorsAgree, "node %d differs from the others in its snapshot of round %d", h.index, s.Round)
 		}
 	}
-	v.voters[h.index] = true
+	c.voters[s.Round][h.index] = true
 }
 
 // compareEvery is the number of rounds within which each node's snapshot is compared at least once. Comparing every one would
@@ -109,20 +98,11 @@ func (c *checker) compares(h *host, round uint64) bool {
 	return (round/every+uint64(h.index))%max(1, compareEvery/every) == 0
 }
 
-// certified returns the hash of a round's snapshot (its anchor), and whether a supermajority has voted for it.
-func (c *checker) certified(round uint64) ([32]byte, bool) {
-	v := c.snapshotVotes[round]
-	if v == nil {
-		return [32]byte{}, false
-	}
-	return v.anchor, len(v.voters) >= quorum(c.w.sc.Members)
-}
-
-// checkpointSource returns a node with a certified checkpoint that is ahead of h, or nil.
+// checkpointSource returns a node with a checkpoint that a supermajority has voted for and that is ahead of h, or nil.
 func (w *World) checkpointSource(h *host) *host {
 	for _, i := range w.rng.Perm(len(w.check.logs)) {
 		g := w.check.logs[i].host
-		if _, ok := w.check.certified(g.disk.round); ok && g.up() && g.disk.round >= h.driver.Engine().Pending() {
+		if len(w.check.voters[g.disk.round]) >= quorum(w.sc.Members) && g.up() && g.disk.round >= h.driver.Engine().Pending() {
 			return g
 		}
 	}
@@ -131,19 +111,17 @@ func (w *World) checkpointSource(h *host) *host {
 
 // adopt installs the checkpoint of the node giver, together with this node's last event, and restarts from it.
 func (h *host) adopt(giver *host) {
-	anchor, _ := h.w.check.certified(giver.disk.round)
-	s, err := giver.disk.snapshot().Adopt(h.w.sc.Members, anchor)
+	s, err := giver.disk.snapshot().Adopt(h.w.sc.Members, h.w.check.anchors[giver.disk.round])
 	if err != nil {
 		h.w.check.fail(RestoredAlike, "node %d refuses the snapshot of %d: %v", h.index, giver.index, err)
 		return
 	}
 	f, err := h.disk.events()
-	if err != nil {
-		h.w.check.fail(LogHolds, "node %d: %v", h.index, err)
+	if h.violates(LogHolds, err) {
 		return
 	}
-	if last := lastBy(h.index, h.disk.all(&f)); last != nil {
-		s.AddLast(last)
+	if own := slices.DeleteFunc(h.disk.all(&f), func(e *event.Event) bool { return e.Creator != h.index }); len(own) > 0 {
+		s.AddLast(slices.MaxFunc(own, func(a, b *event.Event) int { return cmp.Compare(a.Seq, b.Seq) }))
 	}
 	h.w.addToTrace('f', h.index, giver.index, nil)
 	h.w.say("%s takes a checkpoint of %s, of round %d", picture.Name(h.index), picture.Name(giver.index), s.Round)
@@ -152,20 +130,6 @@ func (h *host) adopt(giver *host) {
 	h.disk = h.newDisk()
 	h.disk.full, h.log.forgot = full, true
 	h.returnAfter(h.w.between(0, 10*h.w.sc.Delay))
-	if err := h.disk.install(checkpoint{round: s.Round, base: s, state: giver.disk.state.clone()}); err != nil {
-		h.w.check.fail(LogHolds, "node %d: %v", h.index, err)
-		return
-	}
+	h.violates(LogHolds, h.disk.install(checkpoint{round: s.Round, base: s, state: giver.disk.state.clone()}))
 	h.disk.stop(false)
-}
-
-// lastBy returns the member's event with the highest sequence number, or nil.
-func lastBy(member int, events []*event.Event) *event.Event {
-	var last *event.Event
-	for _, e := range events {
-		if e.Creator == member && (last == nil || e.Seq > last.Seq) {
-			last = e
-		}
-	}
-	return last
 }

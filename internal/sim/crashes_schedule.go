@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/sim/picture"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // minDowntime is the shortest time in ns that a node with a damaged disk is down. In that time, every event that it has sent to at least
@@ -47,17 +48,11 @@ func (w *World) repeatUnderLoad(do func()) {
 }
 
 func (w *World) mayCrash() bool {
-	down := 0
-	for _, l := range w.check.logs {
-		h := l.host
-		if h.crashed {
-			down++
-		}
-		whole := h.up() && h.driver.State() == driver.Active
-		if !whole && (w.sc.forgets() || w.sc.Kept > 0) {
-			return false
-		}
+	impaired := func(l *nodeRecord) bool { return !l.host.up() || l.host.driver.State() != driver.Active }
+	if (w.sc.forgets() || w.sc.Kept > 0) && slices.ContainsFunc(w.check.logs, impaired) {
+		return false
 	}
+	down := container.Count(w.check.logs, func(l *nodeRecord) bool { return l.host.crashed })
 	// Progress is only promised with a quorum, so one is spared in the second half of the time that a run has for its rounds.
 	return down < w.sc.Down && (w.now < startTime+loadTime/2 || down < faults(w.sc.Members))
 }
@@ -86,9 +81,7 @@ func (h *host) damageDisk() {
 	case RolledBack:
 		h.disk = h.backup.copied(h.w.rng.Uint64())
 	case Rotten:
-		if err := h.disk.corrupt(h.w.rng); err != nil {
-			h.w.check.fail(LogHolds, "node %d: %v", h.index, err)
-		}
+		h.violates(LogHolds, h.disk.corrupt(h.w.rng))
 	}
 	h.log.forgot = h.log.forgot || h.w.sc.forgets()
 }
@@ -131,7 +124,7 @@ func (w *World) fill() {
 	if slices.ContainsFunc(w.check.logs, func(l *nodeRecord) bool { return l.host.disk.full }) {
 		return
 	}
-	h := w.check.logs[w.rng.IntN(len(w.check.logs))].host
+	h := pick(w.rng, w.check.logs...).host
 	h.disk.full = true
 	h.disk.files.SetCapacity(h.disk.files.Used() + w.between(0, 4096))
 	w.after(w.between(10*w.sc.Delay, 150*w.sc.Delay), h.makeSpace)
@@ -191,8 +184,7 @@ func (w *World) schedulePauses() {
 		return
 	}
 	w.underLoad(w.sc.PauseGap, func() {
-		l := w.check.logs[w.rng.IntN(len(w.check.logs))]
-		l.host.pause()
+		pick(w.rng, w.check.logs...).host.pause()
 		w.schedulePauses()
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/store/faultfs"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // disk is the disk of a simulated node. It holds a real store.Log, on simulated files with the faults of the scenario, and a checkpoint.
@@ -115,10 +116,7 @@ func (d *disk) append(events []*event.Event, urgent bool) error {
 
 func (d *disk) write(events []*event.Event) error {
 	d.begin(events)
-	records := make([]store.Record, len(events))
-	for i, e := range events {
-		records[i] = e
-	}
+	records := container.Map(events, func(e *event.Event) store.Record { return e })
 	if d.bug == WritesLate {
 		records, d.late = d.late, records
 	}

@@ -43,7 +43,7 @@ func (h *host) openDisk() (f diskEvents, ok bool) {
 		h.disk = h.newDisk()
 		return h.openDisk()
 	}
-	h.w.check.fail(LogHolds, "node %d: %v", h.index, err)
+	h.violates(LogHolds, err)
 	return f, false
 }
 
@@ -88,18 +88,22 @@ func (h *host) flushLater() {
 	})
 }
 
-// retryLater retries a failed write after a pause. The node ignores all messages in the meantime.
-func (h *host) retryLater() {
-	h.later(retryGap, func() {
-		h.stuck = false
-		if h.handleReady(); h.up() {
-			h.reconnect()
-		}
-	})
+// stored reports whether a write that returned err has succeeded. If the process survives a failed write, it tries again after a pause,
+// and ignores all messages in the meantime.
+func (h *host) stored(err error) bool {
+	if h.crashedInIO() {
+		return false
+	}
+	if h.stuck = err != nil; h.stuck {
+		h.later(retryGap, h.retry)
+	}
+	return err == nil
 }
 
-// reconnect re-establishes all connections of the node.
-func (h *host) reconnect() {
+// retry repeats a failed write, and then re-establishes all connections of the node.
+func (h *host) retry() {
+	h.stuck = false
+	h.handleReady()
 	for p := range h.w.members {
 		if p != h.index {
 			h.connect(p, false)

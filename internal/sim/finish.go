@@ -3,7 +3,6 @@ package sim
 import (
 	"fmt"
 	"strings"
-	"time"
 )
 
 const (
@@ -118,6 +117,5 @@ func (w *World) describe() string {
 		fmt.Fprintf(&b, "waiting %d, missing %d, applied %d, unanswered %d, dropped %d",
 			s.Waiting, s.Missing, l.host.state.round, l.host.source.waiting, s.Dropped)
 	}
-	fmt.Fprintf(&b, "\n  at %v", time.Duration(w.now-startTime))
 	return b.String()
 }

@@ -53,12 +53,7 @@ func (h *host) write(events []*event.Event) bool {
 	// Only events that the node has just created must be synced at once.
 	urgent := h.driver.Started() && slices.ContainsFunc(events, func(e *event.Event) bool { return e.Creator == h.index })
 	if len(events) > 0 {
-		err := h.disk.append(events, urgent)
-		if h.crashedInIO() {
-			return false
-		}
-		if h.stuck = err != nil; h.stuck {
-			h.retryLater()
+		if !h.stored(h.disk.append(events, urgent)) {
 			return false
 		}
 		h.flushLater()
@@ -160,8 +155,7 @@ func (h *host) replay(f *diskEvents) {
 	h.driver = driver.New(h.config())
 	if h.disk.round > 0 {
 		d, err := driver.Restore(h.config(), *h.disk.snapshot(), h.clock())
-		if err != nil {
-			h.w.check.fail(RestoredAlike, "node %d: %v", h.index, err)
+		if h.violates(RestoredAlike, err) {
 			return
 		}
 		h.driver = d

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Invariant is a condition that must hold in every run with at most f faulty members. A violation ends the run with a
@@ -70,17 +71,11 @@ type Failure struct {
 
 // Error implements error.
 func (f *Failure) Error() string {
-	return fmt.Sprintf("%s broken at %v, step %d: %s", Describe(f.Invariant), f.At, f.Step, f.Detail)
-}
-
-// Describe returns an invariant's number and name.
-func Describe(name string) string {
-	for _, i := range Invariants {
-		if i.Name == name && i.Number > 0 {
-			return fmt.Sprintf("invariant %d (%s)", i.Number, name)
-		}
+	what := "promise"
+	if i := container.Find(Invariants, func(i Invariant) bool { return i.Name == f.Invariant }); i.Number > 0 {
+		what = fmt.Sprint("invariant ", i.Number)
 	}
-	return fmt.Sprintf("promise (%s)", name)
+	return fmt.Sprintf("%s (%s) broken at %v, step %d: %s", what, f.Invariant, f.At, f.Step, f.Detail)
 }
 
 // observer compares the intermediate results of one node's engine with those of all correct nodes. It implements
@@ -126,8 +121,10 @@ func (o observer) Fame(pending uint64, candidate *event.Event, famous bool, dist
 	if !o.h.correct {
 		return
 	}
-	o.h.w.elections.note(pending, candidate.ID(), distance)
 	c, on := o.h.w.check, ballot{pending, candidate.ID()}
+	if before, known := c.w.elections[on]; !known || int(distance) < before {
+		c.w.elections[on] = int(distance)
+	}
 	switch before, known := c.fame[on]; {
 	case !known:
 		c.fame[on] = famous
@@ -139,29 +136,16 @@ func (o observer) Fame(pending uint64, candidate *event.Event, famous bool, dist
 
 // elections records, for each round and candidate, the distance in rounds from the candidate to the voter that decided it. If nodes differ,
 // the lowest distance counts.
-type elections map[uint64]map[event.ID]int64
-
-func (l elections) note(round uint64, candidate event.ID, distance int64) {
-	if l[round] == nil {
-		l[round] = make(map[event.ID]int64)
-	}
-	if before, known := l[round][candidate]; !known || distance < before {
-		l[round][candidate] = distance
-	}
-}
+type elections map[ballot]int
 
 // distances returns a histogram: element d is the number of rounds whose last candidate was decided by a vote d rounds later.
-func (l elections) distances() []int {
-	var count []int
-	for _, candidates := range l {
-		last := int64(0)
-		for _, d := range candidates {
-			last = max(last, d)
-		}
-		for len(count) <= int(last) {
-			count = append(count, 0)
-		}
-		count[last]++
+func (l elections) distances() map[int]int {
+	last, count := map[uint64]int{}, map[int]int{}
+	for on, d := range l {
+		last[on.round] = max(last[on.round], d)
+	}
+	for _, d := range last {
+		count[d]++
 	}
 	return count
 }

@@ -15,11 +15,6 @@ const (
 	Remote                 // all are in one rack except the last member, which is 500 times as far away
 )
 
-// String implements fmt.Stringer.
-func (l Layout) String() string {
-	return [...]string{"equal", "two sites", "US/EU", "seven regions", "one far away"}[l]
-}
-
 // sites has the one-way delays between the sites of each layout. The diagonal is the delay within a site. For regions, the
 // values are half the typical round trip of public clouds, in ms.
 var sites = map[Layout][][]float64{

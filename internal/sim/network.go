@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Network has the parameters of the links. Delay is the mean one-way delay over all pairs of members, in ns, and the
@@ -231,13 +232,14 @@ func (w *World) deliver(from, to int, m *event.Message) {
 // and consensus must not depend on that.
 func resign(w *World, m *event.Message) *event.Message {
 	c := *m
-	c.Events = make([]*event.Event, len(m.Events))
-	for i, e := range m.Events {
-		other := *e
-		other.Signature[0] = byte(w.rng.Uint32())
-		c.Events[i] = &other
-	}
+	c.Events = container.Map(m.Events, func(e *event.Event) *event.Event { return withSignature(*e, byte(w.rng.Uint32())) })
 	return &c
+}
+
+// withSignature returns a copy of an event whose signature starts with the given byte.
+func withSignature(e event.Event, first byte) *event.Event {
+	e.Signature[0] = first
+	return &e
 }
 
 // eachHost calls f with every node that runs, by index.
@@ -257,14 +259,6 @@ func stalled(s *Scenario, r *rand.Rand) {
 	s.Members = pick(r, 4, 4, 4, 4, 4, 4, 5, 7)
 	s.Delay, s.Jitter, s.Gap = 4e6, 0.02, 20e6
 	s.Stalemate = true
-}
-
-// prolonged returns a generator like stalled that also adds faulty members, which follow the named scheme to keep elections open.
-func prolonged(scheme string) func(s *Scenario, r *rand.Rand) {
-	return func(s *Scenario, r *rand.Rand) {
-		stalled(s, r)
-		s.Schemers, s.Scheme = faults(s.Members), scheme
-	}
 }
 
 // stalemate changes the delays whenever a round is decided, and keeps them until the next one is.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Scenario has all parameters of a run. With the same Seed and parameters, a run is always the same. All times are in ns.
@@ -53,28 +54,15 @@ func faultKinds() []kind {
 // Random returns the scenario of a seed. The seed also determines its kind.
 func Random(seed uint64) Scenario {
 	r := rand.New(rand.NewPCG(seed, 2))
-	all := kinds()
-	total := 0
-	for _, k := range all {
-		total += k.weight
+	var lots []kind
+	for _, k := range kinds() {
+		lots = append(lots, slices.Repeat([]kind{k}, k.weight)...)
 	}
-	at := r.IntN(total)
-	for _, k := range all {
-		if at -= k.weight; at < 0 {
-			return k.scenario(seed, r)
-		}
-	}
-	panic("sim: weights do not add up")
+	return pick(r, lots...).scenario(seed, r)
 }
 
 // Kinds returns the names of all kinds.
-func Kinds() []string {
-	var names []string
-	for _, k := range kinds() {
-		names = append(names, k.name)
-	}
-	return names
-}
+func Kinds() []string { return container.Map(kinds(), func(k kind) string { return k.name }) }
 
 // Named returns the scenario of a seed and a kind. It fails if there is no kind with the given name.
 func Named(name string, seed uint64) (Scenario, error) {
@@ -134,7 +122,7 @@ func mixed(s *Scenario, r *rand.Rand) {
 			s.Schemers++
 		}
 	}
-	s.Scheme = pick(r, mixable...)
+	s.Scheme = pick(r, mixable...).name
 	s.Episodes = r.IntN(3) > 0
 	s.Late = r.IntN(4) == 0
 	s.Skew = pick[int64](r, 0, 0, 10e6, 1e9, 3600e9)

@@ -2,10 +2,9 @@ package sim
 
 import (
 	"fmt"
-	"path"
 	"reflect"
-	"runtime"
-	"strings"
+	"runtime/debug"
+	"slices"
 )
 
 // Try runs a scenario like World.Run, but returns a panic as a Failure.
@@ -13,27 +12,11 @@ func Try(s Scenario) (r Result, failure *Failure) {
 	w := New(s)
 	defer func() {
 		if p := recover(); p != nil {
-			w.check.fail(NoPanic, "%v%s", p, panicStack())
+			w.check.fail(NoPanic, "%v\n%s", p, debug.Stack())
 			failure = w.check.failure
 		}
 	}()
 	return w.Run()
-}
-
-// panicStack returns the stack of the current panic, innermost first, without the runtime's frames.
-func panicStack() string {
-	var b strings.Builder
-	var callers [32]uintptr
-	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
-	for {
-		f, more := frames.Next()
-		if name := path.Base(f.Function); !strings.HasPrefix(f.Function, "runtime.") {
-			fmt.Fprintf(&b, "\n    %s, %s:%d", name, path.Base(f.File), f.Line)
-		}
-		if !more || strings.HasSuffix(f.Function, "World).Run") {
-			return b.String()
-		}
-	}
 }
 
 // ShrinkRuns is the default number of runs for Shrink.
@@ -61,7 +44,7 @@ func Shrink(s Scenario, f *Failure, runs int) (Scenario, *Failure) {
 func (s *Scenario) simpler() []Scenario {
 	var list []Scenario
 	add := func(c Scenario) {
-		if c.String() != s.String() && (c.valid() || !s.valid()) {
+		if c != *s && (c.valid() || !s.valid()) {
 			list = append(list, c)
 		}
 	}
@@ -78,7 +61,7 @@ func (s *Scenario) simpler() []Scenario {
 	c := *s
 	c.fields(func(name string, v reflect.Value) {
 		for _, less := range lesser(name, v) {
-			v.Set(less)
+			v.Set(reflect.ValueOf(less).Convert(v.Type()))
 			add(c)
 			c = *s // undoes the change
 		}
@@ -87,32 +70,18 @@ func (s *Scenario) simpler() []Scenario {
 }
 
 // lesser returns simpler values for the scenario's field with this name and value.
-func lesser(name string, v reflect.Value) []reflect.Value {
-	var list []reflect.Value
-	add := func(x any) { list = append(list, reflect.ValueOf(x).Convert(v.Type())) }
-	switch name {
-	case "seed", "kind", "mutation", "drivermutation", "members", "rounds", "delay", "safety", "scheme":
+func lesser(name string, v reflect.Value) []any {
+	switch {
+	case name == "gap" && v.Int() < maxGap: // less load
+		return []any{2 * v.Int()}
+	case slices.Contains([]string{"seed", "kind", "mutation", "drivermutation", "members", "rounds", "delay", "safety", "scheme", "gap"}, name):
 		return nil
-	case "gap": // less load
-		if v.Int() < maxGap {
-			add(2 * v.Int())
-		}
-		return list
+	case v.CanInt() && v.Int() > 1:
+		return []any{0, v.Int() / 2}
+	case v.CanFloat() && v.Float() > 0.01:
+		return []any{0, v.Float() / 2}
 	}
-	if !v.IsZero() {
-		list = append(list, reflect.Zero(v.Type()))
-	}
-	switch v.Kind() {
-	case reflect.Int, reflect.Int64:
-		if v.Int() > 1 {
-			add(v.Int() / 2)
-		}
-	case reflect.Float64:
-		if v.Float() > 0.01 {
-			add(v.Float() / 2)
-		}
-	}
-	return list
+	return []any{reflect.Zero(v.Type()).Interface()}
 }
 
 // maxGap is the largest gap between transactions in a simplified scenario, in ns.

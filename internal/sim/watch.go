@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/sim/picture"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Watch receives a description of everything that happens in a run, with the number of the step and the virtual time since the start.
@@ -43,12 +44,9 @@ func (w *World) name(e *event.Event) string {
 	return picture.EventName(e)
 }
 
+// names returns the names of events, each after a space.
 func (w *World) names(events []*event.Event) string {
-	var b strings.Builder
-	for _, e := range events {
-		b.WriteString(" " + w.name(e))
-	}
-	return b.String()
+	return strings.Join(container.Map(events, func(e *event.Event) string { return " " + w.name(e) }), "")
 }
 
 // watchMessage describes a received message.
@@ -80,8 +78,9 @@ func (w *World) watchReady(h *host, r *driver.Ready) {
 			others = append(others, e)
 			continue
 		}
+		parents := container.Map(e.Parents, func(p event.Parent) string { return fmt.Sprint(" ", picture.Name(p.Creator), p.Seq) })
 		w.say("  %s makes %s, %s, on%s, with %d transactions", picture.Name(h.index), w.name(e),
-			rank(h.driver.Engine(), e), w.parents(e), e.Transactions())
+			rank(h.driver.Engine(), e), strings.Join(parents, ""), e.Transactions())
 	}
 	if len(others) > 0 {
 		w.say("  %s takes in%s", picture.Name(h.index), w.names(others))
@@ -103,24 +102,14 @@ func rank(engine *consensus.Engine, e *event.Event) string {
 	return fmt.Sprintf("of round %d", round)
 }
 
-func (w *World) parents(e *event.Event) string {
-	var b strings.Builder
-	for _, p := range e.Parents {
-		fmt.Fprintf(&b, " %s%d", picture.Name(p.Creator), p.Seq)
-	}
-	return b.String()
-}
-
 func (w *World) watchRound(h *host, r *consensus.Round) {
-	var judges, ordered []*event.Event
+	var judges []*event.Event
 	for _, id := range r.Judges {
 		if f := w.check.events[id]; f != nil {
 			judges = append(judges, f.event)
 		}
 	}
-	for _, o := range r.Events {
-		ordered = append(ordered, o.Event)
-	}
+	ordered := container.Map(r.Events, func(o consensus.Ordered) *event.Event { return o.Event })
 	w.say("  %s decides round %d: judges%s; orders%s; stale%s; ancient below %d", picture.Name(h.index), r.Number,
 		w.names(judges), w.names(ordered), w.names(r.Stale), r.Ancient)
 }

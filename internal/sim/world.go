@@ -38,7 +38,7 @@ type Result struct {
 	Steps   int             // messages delivered, ticks and so on
 	Elapsed time.Duration   // in virtual time
 	Longest time.Duration   // longest time without a decided round while clients submitted transactions
-	Decided []int           // Decided[d] is the number of rounds whose election ended with a vote d rounds later
+	Decided map[int]int     // Decided[d] is the number of rounds whose election ended with a vote d rounds later
 	Latency []time.Duration // for each transaction and correct node: from submission until the node has ordered it
 	Trace   [sha256.Size]byte
 }

@@ -3,6 +3,7 @@ package picture
 
 import (
 	"math"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -74,15 +75,10 @@ func (g *graph) add(e *event.Event) {
 // branch assigns an event to the branch that ends with its creator's previous event, or, after a fork, to a new branch.
 func (g *graph) branch(n *node) {
 	ends := &g.columns[n.event.Creator]
-	for i, end := range *ends {
-		if end == n.self {
-			n.branch = i
-			(*ends)[i] = n
-			return
-		}
+	if n.branch = slices.Index(*ends, n.self); n.branch < 0 {
+		n.branch, *ends = len(*ends), append(*ends, nil)
 	}
-	n.branch = len(*ends)
-	*ends = append(*ends, n)
+	(*ends)[n.branch] = n
 }
 
 // decide records the judges, ordered events and stale events of a round.

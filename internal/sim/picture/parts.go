@@ -27,13 +27,12 @@ func EventName(e *event.Event) string { return fmt.Sprintf("%s%d", Name(e.Creato
 // towards the creator's previous event.
 func (d *drawing) edges(n *node) {
 	for _, p := range n.parents {
-		class := "e"
-		if p == n.self {
-			class = "s"
-		}
-		if d.shown[p] {
-			d.edge(class, n, p)
-		} else if p == n.self {
+		switch {
+		case d.shown[p] && p == n.self:
+			d.edge("s", n, p)
+		case d.shown[p]:
+			d.edge("e", n, p)
+		case p == n.self:
 			d.printf(`<path class="s" stroke-dasharray="2 3" d="M%d %dv14"/>`, d.x(n), d.y(n)+radius)
 		}
 	}
@@ -49,7 +48,11 @@ func (d *drawing) edge(class string, n, p *node) {
 // node draws an event, with its position in the order beside it.
 func (d *drawing) node(n *node) {
 	d.circle(d.x(n), d.y(n), n)
-	d.printf(`<text x="%d" y="%d"%s>%s</text>`, d.x(n), d.y(n)+4, ink(n), EventName(n.event))
+	ink := ""
+	if n.judge {
+		ink = ` fill="#fff"`
+	}
+	d.printf(`<text x="%d" y="%d"%s>%s</text>`, d.x(n), d.y(n)+4, ink, EventName(n.event))
 	if n.position > 0 {
 		d.printf(`<text class="n" x="%d" y="%d">%d</text>`, d.x(n)+radius+10, d.y(n)+4, n.position)
 	}
@@ -69,14 +72,6 @@ func (d *drawing) circle(x, y int, n *node) {
 		fill, more = "#fff", more+` stroke-dasharray="4 3"`
 	}
 	d.printf(`<circle%s cx="%d" cy="%d" r="%d" fill="%s" stroke="%s"/>`, more, x, y, radius, fill, c.full)
-}
-
-// ink returns the SVG attribute for the colour of an event's label, or "" for the default.
-func ink(n *node) string {
-	if n.judge {
-		return ` fill="#fff"`
-	}
-	return ""
 }
 
 func (d *drawing) legend() {

@@ -2,6 +2,7 @@ package picture
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -36,8 +37,8 @@ var noRound = struct{ light, full string }{"#eeeeee", "#777777"}
 type drawing struct {
 	strings.Builder
 	shown  map[*node]bool
-	lanes  [][]int // by creator and branch of a fork: its column (lane), or −1 if none of its events is shown
-	total  int     // number of lanes
+	lanes  [][]int // by creator: its branches that are shown, in ascending order; each has a column (lane)
+	first  []int   // by creator: its first lane; one more entry holds the number of lanes
 	low    int     // level of the lowest row
 	levels int
 }
@@ -63,44 +64,27 @@ func SVG(events []*event.Event, cfg consensus.Config, from, to int64) string {
 }
 
 func newDrawing(g *graph, nodes []*node) *drawing {
-	d := &drawing{shown: map[*node]bool{}}
-	for _, ends := range g.columns {
-		d.lanes = append(d.lanes, slices.Repeat([]int{-1}, max(1, len(ends))))
-	}
-	for i, n := range nodes {
-		d.shown[n] = true
-		if i == 0 || n.level < d.low {
-			d.low = n.level
-		}
-		d.lanes[n.event.Creator][n.branch] = 0
+	d := &drawing{shown: map[*node]bool{}, lanes: make([][]int, len(g.columns)), first: []int{0}, low: math.MaxInt}
+	for _, n := range nodes {
+		d.shown[n], d.low = true, min(d.low, n.level)
+		d.lanes[n.event.Creator] = append(d.lanes[n.event.Creator], n.branch)
 	}
 	for _, n := range nodes {
 		d.levels = max(d.levels, n.level-d.low+1)
 	}
-	d.number()
+	for m, branches := range d.lanes {
+		slices.Sort(branches)
+		d.lanes[m] = slices.Compact(branches)
+		d.first = append(d.first, d.first[m]+max(1, len(d.lanes[m])))
+	}
 	return d
 }
 
-// number assigns a lane to each branch that is shown, and at least one to each member.
-func (d *drawing) number() {
-	for _, branches := range d.lanes {
-		if slices.Max(branches) < 0 {
-			branches[0] = 0
-		}
-		for b := range branches {
-			if branches[b] == 0 {
-				branches[b] = d.total
-				d.total++
-			}
-		}
-	}
-}
-
-func (d *drawing) width() int  { return max(2*margin+d.total*laneWidth+rounds, 560) }
+func (d *drawing) width() int  { return max(2*margin+d.first[len(d.lanes)]*laneWidth+rounds, 560) }
 func (d *drawing) bottom() int { return margin + d.levels*rowHeight }
 
 func (d *drawing) x(n *node) int {
-	return margin + d.lanes[n.event.Creator][n.branch]*laneWidth + laneWidth/2
+	return margin + (d.first[n.event.Creator]+slices.Index(d.lanes[n.event.Creator], n.branch))*laneWidth + laneWidth/2
 }
 
 func (d *drawing) y(n *node) int { return d.bottom() - (n.level-d.low)*rowHeight - rowHeight/2 }
@@ -118,14 +102,8 @@ func (d *drawing) open() {
 
 // columns names the members below their columns.
 func (d *drawing) columns() {
-	for m, branches := range d.lanes {
-		first, last := d.total, slices.Max(branches)
-		for _, lane := range branches {
-			if lane >= 0 {
-				first = min(first, lane)
-			}
-		}
-		middle := margin + (first+last+1)*laneWidth/2
+	for m := range d.lanes {
+		middle := margin + (d.first[m]+d.first[m+1])*laneWidth/2
 		d.printf(`<text class="c" x="%d" y="%d">%s</text>`, middle, d.bottom()+22, Name(m))
 	}
 }
