@@ -2,7 +2,6 @@ package roam
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -26,10 +25,9 @@ const maxPacket = 1 << 20
 type link struct {
 	conn     *kit.Peer
 	in       chan mqtt.Packet // incoming packets; closed when the connection ends
-	quit     chan struct{}    // closed to end the reading goroutine
-	group    sync.WaitGroup
-	received time.Time // when the last packet arrived
-	pinged   time.Time // when the unanswered PINGREQ was sent; zero if no PINGREQ is unanswered
+	err      error            // why the client gives the connection up; once it is set, nothing more is sent
+	received time.Time        // when the last packet arrived
+	pinged   time.Time        // when the unanswered PINGREQ was sent; zero if no PINGREQ is unanswered
 }
 
 // open connects and exchanges CONNECT and CONNACK.
@@ -38,7 +36,7 @@ func (w *World) open(node int, p *mqtt.Connect) (*link, *mqtt.Connack, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	l := &link{conn: kit.NewLimitedPeer(conn, p.Version, maxPacket), in: make(chan mqtt.Packet), quit: make(chan struct{}), received: time.Now()}
+	l := &link{conn: kit.NewLimitedPeer(conn, p.Version, maxPacket), in: make(chan mqtt.Packet), received: time.Now()}
 	overdue := time.AfterFunc(connackWithin, func() { conn.Close() })
 	defer overdue.Stop()
 	ack, err := l.conn.Handshake(p)
@@ -46,7 +44,7 @@ func (w *World) open(node int, p *mqtt.Connect) (*link, *mqtt.Connack, error) {
 		conn.Close()
 		return nil, nil, err
 	}
-	l.group.Go(l.read)
+	go l.read()
 	return l, ack, nil
 }
 
@@ -59,39 +57,30 @@ func (l *link) read() {
 			return
 		}
 		if publish, ok := p.(*mqtt.Publish); ok {
-			kept := *publish // copied, because the reader reuses it
-			p = &kept
+			p = new(*publish) // copied, because the reader reuses it
 		}
-		select {
-		case l.in <- p:
-		case <-l.quit:
-			return
-		}
+		l.in <- p
 	}
 }
 
-func (l *link) send(p mqtt.Packet) error {
-	l.conn.SetWriteDeadline(time.Now().Add(writeWithin))
-	return l.conn.Send(p)
+func (l *link) send(p mqtt.Packet) {
+	if l.err == nil {
+		l.conn.SetWriteDeadline(time.Now().Add(writeWithin))
+		l.err = l.conn.Send(p)
+	}
 }
 
 func (l *link) close() {
 	l.conn.Close()
-	close(l.quit)
-	l.group.Wait()
+	for range l.in { // until the reading goroutine has ended
+	}
 }
 
 // alive pings a node that has been silent. It returns false if the PINGRESP is overdue, which happens when the node is paused.
 func (l *link) alive(now time.Time) bool {
-	switch {
-	case !l.pinged.IsZero() && now.Sub(l.pinged) > pongWithin:
-		return false
-	case l.pinged.IsZero() && now.Sub(l.received) > pingAfter:
+	if l.pinged.IsZero() && now.Sub(l.received) > pingAfter {
 		l.pinged = now
-		return l.send(&mqtt.Pingreq{}) == nil
+		l.send(&mqtt.Pingreq{})
 	}
-	return true
+	return l.pinged.IsZero() || now.Sub(l.pinged) <= pongWithin
 }
-
-// markReceived records that a packet has arrived.
-func (l *link) markReceived() { l.received, l.pinged = time.Now(), time.Time{} }

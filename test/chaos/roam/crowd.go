@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -90,20 +91,11 @@ func (c *Crowd) Stop() {
 
 // History returns what the clients have sent and received so far. The records of the publishers' wills follow those of their messages.
 func (c *Crowd) History() *verdict.History {
-	h := &verdict.History{}
-	for _, p := range c.Publishers {
-		h.Publishers = append(h.Publishers, p.History())
+	return &verdict.History{
+		Publishers:  append(container.Map(c.Publishers, (*Publisher).History), container.Map(c.Publishers, (*Publisher).Wills)...),
+		Subscribers: container.Map(c.Subscribers, (*Subscriber).History),
+		Members:     container.Map(c.Members, (*Subscriber).History),
 	}
-	for _, p := range c.Publishers {
-		h.Publishers = append(h.Publishers, p.Wills())
-	}
-	for _, r := range c.Subscribers {
-		h.Subscribers = append(h.Subscribers, r.History())
-	}
-	for _, r := range c.Members {
-		h.Members = append(h.Members, r.History())
-	}
-	return h
 }
 
 // AskRetained asks the nodes for their retained messages of the load, and stores the answers in h.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 )
 
@@ -49,36 +50,25 @@ func (p *Publisher) Finish() { close(p.stop) }
 func (p *Publisher) Run(ctx context.Context) { p.run(ctx, p.serve) }
 
 func (p *Publisher) serve(ctx context.Context, l *link) (done bool) {
-	if !p.resend(l) {
-		return false
-	}
-	tick, look := time.NewTicker(p.pace), time.NewTicker(200*time.Millisecond)
-	defer tick.Stop()
-	defer look.Stop()
-	ticks, stop := tick.C, p.stop
-	for {
-		if ticks == nil && len(p.inFlight) == 0 {
-			return p.disconnect(l) == nil
-		}
+	p.resend(l)
+	ticks, look, stop := time.Tick(p.pace), time.Tick(200*time.Millisecond), p.stop
+	for l.err == nil && (ticks != nil || len(p.inFlight) > 0) {
 		select {
 		case <-ctx.Done():
 			return true
 		case <-stop:
 			ticks, stop = nil, nil
 		case <-ticks:
-			if !p.publish(l) {
-				return false
-			}
-		case <-look.C:
+			p.publish(l)
+		case <-look:
 			if p.leaves(l) || p.overdue() {
 				return false
 			}
-		case packet, ok := <-l.in:
-			if !ok || !p.handle(l, packet) {
-				return false
-			}
+		case packet := <-l.in:
+			p.dispatch(l, packet, p.handle)
 		}
 	}
+	return l.err == nil && p.disconnect(l) == nil
 }
 
 // overdue reports whether the client has waited too long for an acknowledgement. Its node may be cut off, so it then tries another.
@@ -90,24 +80,21 @@ func (p *Publisher) overdue() bool {
 }
 
 // resend retransmits the packets that were not acknowledged on earlier connections [MQTT-4.4.0-1].
-func (p *Publisher) resend(l *link) bool {
+func (p *Publisher) resend(l *link) {
 	p.progressed = time.Now()
 	for _, f := range p.inFlight {
 		if f.received {
-			if l.send(&mqtt.Pubrel{PacketID: f.id}) != nil {
-				return false
-			}
-		} else if !p.send(l, f) {
-			return false
+			l.send(&mqtt.Pubrel{PacketID: f.id})
+		} else if l.err == nil {
+			p.send(l, f)
 		}
 	}
-	return true
 }
 
-// publish sends the next message, unless too many are unacknowledged. It returns false if the connection has failed.
-func (p *Publisher) publish(l *link) bool {
+// publish sends the next message, unless too many are unacknowledged.
+func (p *Publisher) publish(l *link) {
 	if len(p.inFlight) >= window || len(p.inFlight)*p.cfg.Load.Size >= windowBytes {
-		return true
+		return
 	}
 	p.mu.Lock()
 	m := verdict.Message{Publisher: p.number, Number: uint32(len(p.sent))}
@@ -121,7 +108,7 @@ func (p *Publisher) publish(l *link) bool {
 		f.id = p.freeID()
 		p.inFlight = append(p.inFlight, f)
 	}
-	return p.send(l, f)
+	p.send(l, f)
 }
 
 // freeID returns a packet identifier that is not in use.
@@ -134,16 +121,11 @@ func (p *Publisher) freeID() uint16 {
 }
 
 func (p *Publisher) find(id uint16) *flight {
-	for _, f := range p.inFlight {
-		if f.id == id {
-			return f
-		}
-	}
-	return nil
+	return container.Find(p.inFlight, func(f *flight) bool { return f.id == id })
 }
 
 // send sends a message, for the first time or again.
-func (p *Publisher) send(l *link, f *flight) bool {
+func (p *Publisher) send(l *link, f *flight) {
 	m := verdict.Message{Publisher: p.number, Number: f.number}
 	s := p.cfg.Load.spec(m)
 	p.mu.Lock()
@@ -152,32 +134,25 @@ func (p *Publisher) send(l *link, f *flight) bool {
 	sent.Times++
 	sent.Last = int32(len(p.conns) - 1)
 	p.mu.Unlock()
-	return l.send(&mqtt.Publish{
+	l.send(&mqtt.Publish{
 		Topic: s.topic, Payload: p.cfg.Load.payload(m), QoS: s.qos, Retain: s.retain, Dup: again, PacketID: f.id,
-	}) == nil
+	})
 }
 
-// handle handles a packet, and reports whether the connection stays open.
-func (p *Publisher) handle(l *link, packet mqtt.Packet) bool {
-	l.markReceived()
+func (p *Publisher) handle(l *link, packet mqtt.Packet) {
 	switch a := packet.(type) {
 	case *mqtt.Puback:
 		p.answer(a.PacketID, 1, a.Code)
 	case *mqtt.Pubrec:
 		p.answer(a.PacketID, 2, a.Code)
 		if !a.Code.Failed() {
-			return l.send(&mqtt.Pubrel{PacketID: a.PacketID}) == nil
+			l.send(&mqtt.Pubrel{PacketID: a.PacketID})
 		}
 	case *mqtt.Pubcomp:
 		p.complete(a.PacketID)
-	case *mqtt.Disconnect:
-		p.handleDisconnect(a)
-		return false
-	case *mqtt.Pingresp:
 	default:
 		p.complainNow("a publisher received an unexpected %s", packet.Type())
 	}
-	return true
 }
 
 // answer handles PUBACK or PUBREC.

@@ -3,6 +3,7 @@ package roam
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -53,9 +54,8 @@ func newRoamer(cfg Config) roamer {
 
 // run reconnects again and again and calls serve for each connection, until serve returns true or ctx ends.
 func (c *roamer) run(ctx context.Context, serve func(ctx context.Context, l *link) (done bool)) {
-	for ctx.Err() == nil {
-		l := c.connect()
-		if l != nil {
+	for ; ctx.Err() == nil; pace.Sleep(ctx, retryAfter) {
+		if l := c.connect(); l != nil {
 			done := serve(ctx, l)
 			l.close()
 			if done {
@@ -65,7 +65,6 @@ func (c *roamer) run(ctx context.Context, serve func(ctx context.Context, l *lin
 		if !c.cfg.Stay {
 			c.node = c.rng.IntN(len(c.cfg.World.addrs))
 		}
-		pace.Sleep(ctx, retryAfter)
 	}
 }
 
@@ -84,24 +83,24 @@ func (c *roamer) connect() *link {
 		return nil
 	}
 	if ack.Code != mqtt.Success {
-		c.refused(ack.Code)
-		l.close()
-		return nil
+		c.goodbye("CONNECT", ack.Code)
 	}
-	if c.cfg.World.boot(c.node) != boot {
-		l.close() // the node restarted meanwhile, so it is unknown which process answered
+	if ack.Code != mqtt.Success || c.cfg.World.boot(c.node) != boot { // after a restart it is unknown which process answered
+		l.close()
 		return nil
 	}
 	c.connected(ack, boot)
 	return l
 }
 
-func (c *roamer) refused(code mqtt.ReasonCode) {
+// goodbye records why a node has refused or ended a connection. A node may do so when it is busy, when it stops, when it finds that the
+// cluster has declared it dead, and for the other reasons that are given.
+func (c *roamer) goodbye(packet string, code mqtt.ReasonCode, other ...mqtt.ReasonCode) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.goodbyes["CONNECT: "+code.String()]++
-	if code != mqtt.ServerUnavailable && code != mqtt.ServerBusy && code != mqtt.ServerShuttingDown {
-		c.complain("CONNECT to node %d is refused: %s", c.node, code)
+	c.goodbyes[packet+": "+code.String()]++
+	if !slices.Contains(append(other, mqtt.ServerUnavailable, mqtt.ServerBusy, mqtt.ServerShuttingDown), code) {
+		c.complain("%s: node %d gives the unexpected reason %s", packet, c.node, code)
 	}
 }
 
@@ -129,16 +128,18 @@ func (c *roamer) complainNow(format string, args ...any) {
 	c.complain(format, args...)
 }
 
-// handleDisconnect handles a DISCONNECT. A node may send one when it stops, when it finds that the cluster has declared it dead, and when the
-// client has connected elsewhere.
-func (c *roamer) handleDisconnect(p *mqtt.Disconnect) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.goodbyes["DISCONNECT: "+p.Code.String()]++
-	switch p.Code {
-	case mqtt.ServerShuttingDown, mqtt.SessionTakenOver, mqtt.ServerUnavailable, mqtt.ServerBusy:
+// dispatch handles the packets that any client may get, and passes the others to handle. A nil packet is the end of the connection.
+func (c *roamer) dispatch(l *link, packet mqtt.Packet, handle func(*link, mqtt.Packet)) {
+	l.received, l.pinged = time.Now(), time.Time{}
+	switch p := packet.(type) {
+	case nil:
+		l.err = io.EOF
+	case *mqtt.Disconnect:
+		c.goodbye("DISCONNECT", p.Code, mqtt.SessionTakenOver)
+		l.err = io.EOF
+	case *mqtt.Pingresp:
 	default:
-		c.complain("node %d sent DISCONNECT with the unexpected reason %s", c.node, p.Code)
+		handle(l, packet)
 	}
 }
 
@@ -199,7 +200,8 @@ func (c *roamer) disconnect(l *link) error {
 	c.mu.Lock()
 	c.promiseWill(verdict.Unanswered)
 	c.mu.Unlock()
-	return l.send(&mqtt.Disconnect{})
+	l.send(&mqtt.Disconnect{})
+	return l.err
 }
 
 // Wills returns the client's wills as if they were the messages of a separate publisher, so that package verdict can check them.

@@ -1,11 +1,11 @@
 package roam
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
@@ -49,48 +49,35 @@ func (s *Subscriber) Run(ctx context.Context) { s.run(ctx, s.serve) }
 
 func (s *Subscriber) serve(ctx context.Context, l *link) (done bool) {
 	if !pace.Closed(s.ready) {
-		wish := &mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: s.filter, QoS: s.qos}}}
-		if l.send(wish) != nil {
-			return false
-		}
+		l.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: s.filter, QoS: s.qos}}})
 	}
-	look := time.NewTicker(200 * time.Millisecond)
-	defer look.Stop()
-	for {
+	for look := time.Tick(200 * time.Millisecond); l.err == nil; {
 		select {
 		case <-ctx.Done():
 			return true
-		case <-look.C:
+		case <-look:
 			if s.leaves(l) {
 				return false
 			}
-		case packet, ok := <-l.in:
-			if !ok || !s.handle(l, packet) {
-				return false
-			}
+		case packet := <-l.in:
+			s.dispatch(l, packet, s.handle)
 		}
 	}
+	return false
 }
 
-// handle handles a packet, and reports whether the connection stays open.
-func (s *Subscriber) handle(l *link, packet mqtt.Packet) bool {
-	l.markReceived()
+func (s *Subscriber) handle(l *link, packet mqtt.Packet) {
 	switch p := packet.(type) {
 	case *mqtt.Publish:
-		return s.receive(l, p)
+		s.receive(l, p)
 	case *mqtt.Pubrel:
 		delete(s.held, p.PacketID)
-		return l.send(&mqtt.Pubcomp{PacketID: p.PacketID}) == nil
+		l.send(&mqtt.Pubcomp{PacketID: p.PacketID})
 	case *mqtt.Suback:
 		s.accepted(p)
-	case *mqtt.Disconnect:
-		s.handleDisconnect(p)
-		return false
-	case *mqtt.Pingresp:
 	default:
 		s.complainNow("a subscriber received an unexpected %s", packet.Type())
 	}
-	return true
 }
 
 func (s *Subscriber) accepted(p *mqtt.Suback) {
@@ -102,18 +89,16 @@ func (s *Subscriber) accepted(p *mqtt.Suback) {
 }
 
 // receive records and acknowledges a message. At QoS 2, a message whose packet identifier still awaits its PUBREL is a duplicate.
-func (s *Subscriber) receive(l *link, p *mqtt.Publish) bool {
+func (s *Subscriber) receive(l *link, p *mqtt.Publish) {
 	if p.QoS < 2 || !s.held[p.PacketID] {
 		s.note(p)
 	}
 	switch p.QoS {
-	case 0:
-		return true
 	case 1:
-		return l.send(&mqtt.Puback{PacketID: p.PacketID}) == nil
-	default:
+		l.send(&mqtt.Puback{PacketID: p.PacketID})
+	case 2:
 		s.held[p.PacketID] = true
-		return l.send(&mqtt.Pubrec{PacketID: p.PacketID}) == nil
+		l.send(&mqtt.Pubrec{PacketID: p.PacketID})
 	}
 }
 
@@ -161,8 +146,8 @@ const quietPeriod = 500 * time.Millisecond
 
 // retained returns the retained messages of a node by topic. It waits for as many messages as are expected, or until ctx ends.
 func (w *World) retained(ctx context.Context, node int, load Load, expected int) (map[string]verdict.Message, error) {
-	var mu sync.Mutex
-	kept := map[string]verdict.Message{}
+	var count atomic.Int64
+	kept := map[string]verdict.Message{} // like broken, it belongs to the client until that is closed
 	var broken error
 	conn, err := w.Dial(ctx, "tcp", w.addrs[node])
 	if err != nil {
@@ -170,30 +155,19 @@ func (w *World) retained(ctx context.Context, node int, load Load, expected int)
 	}
 	c, err := client.Connect(ctx, conn, client.Options{OnMessage: func(p *mqtt.Publish) {
 		m, err := load.Parse(p.Payload)
-		mu.Lock()
-		defer mu.Unlock()
 		if err != nil {
 			broken = fmt.Errorf("retained on %s: %w", p.Topic, err)
 		}
 		kept[p.Topic] = m
+		count.Store(int64(len(kept)))
 	}})
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close()
-	if err := c.Subscribe(ctx, load.Filter(), 1); err != nil {
-		return nil, err
+	err = c.Subscribe(ctx, load.Filter(), 1)
+	for last := int64(-1); err == nil && ctx.Err() == nil && (last < int64(expected) || last != count.Load()); time.Sleep(quietPeriod) {
+		last = count.Load()
 	}
-	for count := -1; ; {
-		mu.Lock()
-		last := count
-		count = len(kept)
-		done := count >= expected && count == last || ctx.Err() != nil
-		result, err := maps.Clone(kept), broken
-		mu.Unlock()
-		if done {
-			return result, err
-		}
-		time.Sleep(quietPeriod)
-	}
+	c.Close()
+	return kept, cmp.Or(err, broken)
 }

@@ -101,11 +101,8 @@ func (l Load) spec(m verdict.Message) spec {
 
 // filling holds random bytes for padding payloads. A payload's padding starts at some offset in the first half.
 var filling = func() []byte {
-	rng := rand.New(rand.NewPCG(0, 0))
 	b := make([]byte, 4*large)
-	for i := range b {
-		b[i] = byte(rng.Uint32())
-	}
+	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // cannot fail
 	return b
 }()
 

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -100,53 +101,35 @@ func (s *Trial) AwaitAncient() {
 			target = max(target, status.Node.Round+cluster.AncientRounds)
 		}
 	}
-	s.Until("lost events are ancient", func() bool {
-		for _, i := range s.Present() {
-			if status, err := s.Status(i); err != nil || status.Node.Round < target {
-				return false
-			}
-		}
-		return true
-	})
+	for _, i := range s.Present() {
+		s.Until("lost events are ancient", func() bool { return s.AwaitStatus(i).Node.Round >= target })
+	}
 	s.Logf("lost events are ancient")
 }
 
-// AwaitOneStream compares each node with the first one, and fails if their stream hashes differ at the same index. It polls until it has
-// seen both at a common index. Clients may publish meanwhile.
+// AwaitOneStream fails if two stream hashes differ at the same index. It polls until it has seen each node at an index at which it has also
+// seen the first one. Clients may publish meanwhile.
 func (s *Trial) AwaitOneStream() {
 	s.t.Helper()
-	nodes := s.Present()
-	marks := make([]map[uint64]string, len(nodes)) // the stream hashes seen so far, by node and stream index
-	for i := range marks {
-		marks[i] = map[uint64]string{}
-	}
+	nodes, compared := s.Present(), map[int]bool{}
+	seen := map[uint64]map[int]string{} // the hashes so far, by stream index and node
 	s.Until("the nodes' streams can be compared", func() bool {
-		for i := range marks {
-			if status, err := s.Status(nodes[i]); err == nil {
-				marks[i][status.Node.Stream.Index] = status.Node.Stream.Hash
+		for _, i := range nodes {
+			mark := s.AwaitStatus(i).Node.Stream
+			hashes := map[int]string{i: mark.Hash}
+			maps.Copy(hashes, seen[mark.Index])
+			seen[mark.Index] = hashes
+			for other, hash := range hashes {
+				if hash != mark.Hash {
+					s.t.Fatalf("the streams of nodes %d and %d differ at index %d: %s, %s", i, other, mark.Index, mark.Hash, hash)
+				}
+				if _, ok := hashes[nodes[0]]; ok {
+					compared[other] = true
+				}
 			}
 		}
-		for i := range marks {
-			if !s.sameStream(marks[0], marks[i]) {
-				return false
-			}
-		}
-		return true
+		return len(compared) == len(nodes)
 	})
-}
-
-// sameStream reports whether two nodes' hashes, keyed by stream index, share an index. It fails the test if they differ at one.
-func (s *Trial) sameStream(a, b map[uint64]string) (same bool) {
-	s.t.Helper()
-	for index, hash := range a {
-		if other, both := b[index]; both {
-			same = true
-			if other != hash {
-				s.t.Fatalf("the streams of two nodes differ at index %d: %s, %s", index, hash, other)
-			}
-		}
-	}
-	return same
 }
 
 // awaitRest waits until everything is ordered, and all nodes are at the same position of the same stream.

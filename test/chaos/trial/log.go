@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/test/chaos/roam"
 )
 
 // Logf adds a timestamped line to the trial's log. The line is printed at once with -v, and otherwise only if the test fails.
@@ -80,16 +83,12 @@ var reconnects = []string{"server unavailable", "server shutting down", "session
 // Goodbyes counts, by reason, how often nodes refused connections or messages, or ended connections.
 func (s *Trial) Goodbyes() map[string]int {
 	all := map[string]int{}
-	add := func(some map[string]int) {
+	for _, some := range slices.Concat(
+		container.Map(s.crowd.Publishers, (*roam.Publisher).Goodbyes), container.Map(s.crowd.Receivers(), (*roam.Subscriber).Goodbyes),
+	) {
 		for reason, n := range some {
 			all[reason] += n
 		}
-	}
-	for _, p := range s.crowd.Publishers {
-		add(p.Goodbyes())
-	}
-	for _, r := range s.crowd.Receivers() {
-		add(r.Goodbyes())
 	}
 	return all
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/chaos/roam"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 	"github.com/foxmq/foxmq/test/cluster"
@@ -28,7 +29,6 @@ type Config struct {
 	Publishers  int           // default 8
 	Subscribers int           // default 6
 	Pace        time.Duration // time between two messages of a publisher; default 40 ms
-	Hop         time.Duration // mean time until a client moves to another node voluntarily; default 10 s
 	Size        int           // size of each message in bytes; by default sizes are random
 	Stay        bool          // each client stays on its first node, even if that node stops answering
 	Disks       bool          // each node has a file system of its own, which the faults of DiskKinds need; see CanMount
@@ -60,9 +60,6 @@ func Start(t testing.TB, config Config) *Trial {
 	config.Nodes = cmp.Or(config.Nodes, 4)
 	config.Publishers, config.Subscribers = cmp.Or(config.Publishers, 8), cmp.Or(config.Subscribers, 6)
 	config.Pace = cmp.Or(config.Pace, 40*time.Millisecond)
-	if config.Hop == 0 && !config.Stay {
-		config.Hop = 10 * time.Second
-	}
 	config.Behind, config.Keep = true, true
 	// The node timeout is short, so that the cluster declares a node dead even when it is only paused or cut off for a moment.
 	config.Flags = append([]string{"--connect-timeout", "3s", "--node-timeout", NodeTimeout.String()}, config.Flags...)
@@ -72,10 +69,7 @@ func Start(t testing.TB, config Config) *Trial {
 		config.DataDir = mountDisks(t, config.Nodes+config.Spares)
 	}
 	s.Cluster = cluster.New(t, config.Config)
-	addrs := make([]string, len(s.Nodes))
-	for i, n := range s.Nodes {
-		addrs[i] = n.MQTT
-	}
+	addrs := container.Map(s.Nodes, func(n *cluster.Node) string { return n.MQTT })
 	s.world, s.load = roam.NewWorld(addrs), roam.Load{Seed: config.Seed, Size: config.Size}
 	s.startClients()
 	if config.Work {
@@ -113,6 +107,6 @@ func (s *Trial) client(kind string, i int) roam.Config {
 	}
 	return roam.Config{
 		Name: fmt.Sprintf("%s-%d", kind, i), World: s.world, Load: s.load, Version: version,
-		Seed: s.config.Seed<<8 + uint64(len(kind)*100+i), Hop: s.config.Hop, Home: i % s.config.Nodes, Stay: s.config.Stay,
+		Seed: s.config.Seed<<8 + uint64(len(kind)*100+i), Hop: 10 * time.Second, Home: i % s.config.Nodes, Stay: s.config.Stay,
 	}
 }

@@ -102,8 +102,8 @@ func (w *work) serve(ctx context.Context, home int, filter string, subscribed fu
 		OnMessage: func(p *mqtt.Publish) { w.finish(filter, string(p.Payload)) },
 	}
 	for node := home; ctx.Err() == nil; pace.Sleep(ctx, jobEvery) {
-		c := dial(ctx, w.addrs[node], o)
-		if c == nil {
+		c, err := dial(ctx, w.addrs[node], o)
+		if err != nil {
 			node = (node + 1) % len(w.addrs)
 			continue
 		}
@@ -127,8 +127,8 @@ func (w *work) serve(ctx context.Context, home int, filter string, subscribed fu
 // feed publishes jobs on a node.
 func (w *work) feed(ctx context.Context, node int) {
 	for number := 0; pace.Sleep(ctx, jobEvery); {
-		c := dial(ctx, w.addrs[node], client.Options{})
-		if c == nil {
+		c, err := dial(ctx, w.addrs[node], client.Options{})
+		if err != nil {
 			continue
 		}
 		for pace.Sleep(ctx, jobEvery) {
@@ -145,15 +145,11 @@ func (w *work) feed(ctx context.Context, node int) {
 	}
 }
 
-// dial connects a client to addr. It returns nil if that fails or takes more than three seconds.
-func dial(ctx context.Context, addr string, o client.Options) *client.Client {
+// dial connects a client to addr. It gives up after three seconds.
+func dial(ctx context.Context, addr string, o client.Options) (*client.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	c, err := client.Dial(ctx, addr, o)
-	if err != nil {
-		return nil
-	}
-	return c
+	return client.Dial(ctx, addr, o)
 }
 
 // finish records that the named job has arrived by the given way.

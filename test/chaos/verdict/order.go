@@ -1,5 +1,7 @@
 package verdict
 
+import "slices"
+
 // first is the order in which one subscriber received messages, without duplicates.
 type first struct {
 	order    []Message
@@ -9,10 +11,10 @@ type first struct {
 func (f *first) of(m Message) int32 { return f.position[m.Publisher][m.Number] }
 
 // firsts returns the order in which each subscriber first received the messages. It reports messages that nobody published.
-func (h *History) firsts(r *Report) []first {
-	all := make([]first, len(h.Subscribers))
+func (h *History) firsts(r *Report, subscribers []Subscriber) []first {
+	all := make([]first, len(subscribers))
 	for i := range all {
-		f, s := &all[i], &h.Subscribers[i]
+		f, s := &all[i], &subscribers[i]
 		for k := range h.Publishers {
 			f.position = append(f.position, make([]int32, len(h.Publishers[k].Sent)))
 		}
@@ -38,39 +40,25 @@ func (h *History) checkPresence(r *Report, firsts []first) {
 }
 
 func (h *History) checkMessage(r *Report, m Message, firsts []first) {
-	sent, having := h.sent(m), 0
-	var without string
-	for i := range firsts {
-		if firsts[i].of(m) > 0 {
-			having++
-		} else if without == "" {
-			without = h.Subscribers[i].Name
+	var without []string // the subscribers that lack the message
+	missed := false      // one of them has never reconnected
+	for i, s := range h.Subscribers {
+		if firsts[i].of(m) == 0 {
+			without, missed = append(without, s.Name), missed || len(s.Conns) == 1
 		}
 	}
+	p, sent, having := &h.Publishers[m.Publisher], h.sent(m), len(firsts)-len(without)
 	switch {
 	case sent.Promised() && having < len(firsts):
 		r.fault(Lost, "%s at QoS %d was acknowledged; %s and %d others have not received it",
-			m, sent.QoS, without, len(firsts)-having-1)
-	case h.Steady && sent.QoS == 0 && h.lostOnTheWay(m, firsts):
+			m, sent.QoS, without[0], len(without)-1)
+	case h.Steady && sent.QoS == 0 && missed && !p.Wills && len(p.Conns) == 1:
 		r.fault(Lost, "a subscriber lacks %s at QoS 0, though neither it nor the publisher reconnected", m)
 	case sent.Fate == Refused && sent.Times == 1 && having > 0:
 		r.fault(Haunting, "%s was refused, and %d subscribers have it", m, having)
 	case sent.QoS > 0 && having > 0 && having < len(firsts):
-		r.fault(Unequal, "%d subscribers have %s, %s has not", having, m, without)
+		r.fault(Unequal, "%d subscribers have %s, %s has not", having, m, without[0])
 	}
-}
-
-// lostOnTheWay reports whether a subscriber lacks the message, although neither it nor the message's publisher ever reconnected.
-func (h *History) lostOnTheWay(m Message, firsts []first) bool {
-	if p := &h.Publishers[m.Publisher]; p.Wills || len(p.Conns) != 1 {
-		return false
-	}
-	for i := range firsts {
-		if len(h.Subscribers[i].Conns) == 1 && firsts[i].of(m) == 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // checkOrder checks that each pair of subscribers received messages in the same order. It ignores messages that only one of them has.
@@ -115,21 +103,9 @@ func (h *History) checkSequence(r *Report, firsts []first) {
 
 // checkGroup reports each acknowledged message that reached no member of the shared subscription.
 func (h *History) checkGroup(r *Report) {
-	if len(h.Members) == 0 {
-		return
-	}
-	came := map[Message]bool{}
-	for i := range h.Members {
-		s := &h.Members[i]
-		for _, d := range s.Got {
-			if h.sent(d.Message) == nil {
-				r.fault(Unknown, "%s has %s, which nobody published", s.Name, d.Message)
-			}
-			came[d.Message] = true
-		}
-	}
+	members := h.firsts(r, h.Members)
 	for _, m := range h.Promised() {
-		if !came[m] {
+		if len(members) > 0 && !slices.ContainsFunc(members, func(f first) bool { return f.of(m) > 0 }) {
 			r.fault(Lost, "%s at QoS %d was acknowledged, and no member of the group has received it", m, h.sent(m).QoS)
 		}
 	}

@@ -161,7 +161,7 @@ const (
 func (h *History) Judge() *Report {
 	r := &Report{counts: map[string]int{}}
 	h.count(r)
-	firsts := h.firsts(r)
+	firsts := h.firsts(r, h.Subscribers)
 	h.checkPresence(r, firsts)
 	h.checkOrder(r, firsts)
 	h.checkSequence(r, firsts)
