@@ -28,29 +28,29 @@ var build = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	latest := filepath.Join(filepath.Dir(dir), "latest")
-	_ = os.Link(latest, filepath.Join(dir, "foxmq")) // if this fails, go build links a new one
-	bin, err := compile("", "foxmq")
-	if err == nil && os.Link(bin, filepath.Join(dir, "left")) == nil {
+	bin, latest := filepath.Join(dir, "foxmq"), filepath.Join(filepath.Dir(dir), "latest")
+	_ = os.Link(latest, bin) // if this fails, go build links a new one
+	if err = compile("", bin); err == nil && os.Link(bin, filepath.Join(dir, "left")) == nil {
 		_ = os.Rename(filepath.Join(dir, "left"), latest)
 	}
 	return bin, err
 })
 
 // compile builds foxmq from the module in the given directory, with these build flags and those in $FOXMQ_BUILD, such as -race.
-func compile(module, name string, flags ...string) (string, error) {
-	dir, err := binaries()
-	if err != nil {
-		return "", err
+func compile(module, bin string, flags ...string) error {
+	_, err := output(module, "go", slices.Concat([]string{"build", "-o", bin}, flags, strings.Fields(os.Getenv("FOXMQ_BUILD")), []string{daemon})...)
+	return err
+}
+
+// output runs a program in a directory, and returns its standard output. An error includes its standard error.
+func output(dir, program string, args ...string) (string, error) {
+	var stdout, stderr strings.Builder
+	cmd := exec.Command(program, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &stdout, &stderr
+	if err := cmd.Run(); err != nil {
+		return "", fmt.Errorf("%s %s: %w: %s", program, args[0], err, strings.TrimSpace(stderr.String()))
 	}
-	bin := filepath.Join(dir, name)
-	args := slices.Concat([]string{"build", "-o", bin}, flags, strings.Fields(os.Getenv("FOXMQ_BUILD")), []string{daemon})
-	cmd := exec.Command("go", args...)
-	cmd.Dir = module
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w\n%s", err, out)
-	}
-	return bin, nil
+	return stdout.String(), nil
 }
 
 // binaries returns this process's directory for built programs. The first call creates it.
@@ -69,11 +69,11 @@ var binaries = sync.OnceValues(func() (string, error) {
 // touchSources visits the daemon's sources, so that Go's test cache notices when they change. The cache only knows the files
 // that a test imports or opens, not those of a program that it runs.
 func touchSources() error {
-	out, err := exec.Command("go", "list", "-f", `{{.Dir}}{{range .GoFiles}}{{"\n"}}{{.}}{{end}}`, "github.com/foxmq/foxmq").Output()
+	out, err := output("", "go", "list", "-f", `{{.Dir}}{{range .GoFiles}}{{"\n"}}{{.}}{{end}}`, "github.com/foxmq/foxmq")
 	if err != nil {
-		return fmt.Errorf("go list: %w", err)
+		return err
 	}
-	lines := strings.Split(strings.TrimSpace(string(out)), "\n") // the module's directory, then the root package's files
+	lines := strings.Split(strings.TrimSpace(out), "\n") // the module's directory, then the root package's files
 	for _, name := range append(lines[1:], "cmd", "internal", "go.mod", "go.sum") {
 		if err := filepath.WalkDir(filepath.Join(lines[0], name), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
 			return err

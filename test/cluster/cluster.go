@@ -5,7 +5,6 @@ package cluster
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"net/http"
@@ -17,6 +16,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -215,9 +215,7 @@ func (c *Cluster) addDoors(node *Node, i int) {
 // Trust returns a TLS configuration that trusts the node's self-signed certificate.
 func (n *Node) Trust() *tls.Config {
 	n.t.Helper()
-	certificate, err := os.ReadFile(n.Certificate)
+	roots, err := tlsutil.ReadAuthorities(n.Certificate)
 	kit.Must(n.t, err)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(certificate)
 	return &tls.Config{RootCAs: roots, ServerName: "localhost"}
 }

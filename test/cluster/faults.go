@@ -10,17 +10,15 @@ import (
 	"syscall"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Kill ends the nodes all at once, as kill -9 does, and waits until they are gone.
 func (c *Cluster) Kill(nodes ...int) {
 	c.t.Helper()
-	var all []*Node
-	for _, i := range nodes {
-		all = append(all, c.Nodes[i])
-	}
-	Kill(all...)
+	Kill(container.Map(nodes, func(i int) *Node { return c.Nodes[i] })...)
 }
 
 // Kill kills the nodes at once, and waits until they are gone.
@@ -69,9 +67,7 @@ func (c *Cluster) DataDir(i int) string {
 func (c *Cluster) Wipe(i int) {
 	c.t.Helper()
 	entries, err := os.ReadDir(c.DataDir(i))
-	if err != nil && !os.IsNotExist(err) {
-		c.t.Fatal(err)
-	}
+	kit.Must(c.t, files.UnlessMissing(err))
 	for _, e := range entries {
 		kit.Must(c.t, os.RemoveAll(filepath.Join(c.DataDir(i), e.Name())))
 	}

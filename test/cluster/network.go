@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,14 +35,14 @@ type Network struct {
 	group   sync.WaitGroup // waits for the goroutines that read sockets or send delayed datagrams
 
 	mu    sync.Mutex
-	links [][]link // [from][to]; guarded by mu
+	links [][]link // [from][to]; mu guards each Link
 }
 
 // link is the state of the path from one node to another, in one direction.
 type link struct {
 	Link
-	rng     *rand.Rand
-	delayed int // number of delayed datagrams not yet sent
+	rng     *rand.Rand   // only the goroutine that runs carry uses it
+	delayed atomic.Int32 // number of delayed datagrams not yet sent
 	// line sends the delayed datagrams that must keep their order (no jitter). A timer for each would reorder them, which QUIC treats as loss.
 	line chan func()
 }
@@ -115,50 +116,36 @@ func (w *Network) carry(to int) {
 
 // pass relays one datagram, with the link's faults.
 func (w *Network) pass(from, to int, datagram []byte) {
-	copies, delays, inOrder := w.draw(from, to)
-	for i := range copies {
-		if delays[i] == 0 {
+	w.mu.Lock()
+	l := &w.links[from][to]
+	faults := l.Link
+	w.mu.Unlock()
+	if faults.Cut || l.rng.Float64() < faults.Loss || l.delayed.Load() >= maxDelayed {
+		return
+	}
+	copies := 1
+	if l.rng.Float64() < faults.Duplicate {
+		copies = 2
+	}
+	for range copies {
+		delay := faults.Delay + time.Duration(l.rng.Int64N(int64(faults.Jitter)+1))
+		if delay == 0 {
 			_, _ = w.public[from].WriteToUDP(datagram, w.private[to])
 			continue
 		}
-		late, due := slices.Clone(datagram), time.Now().Add(delays[i])
+		l.delayed.Add(1)
+		late, due := slices.Clone(datagram), time.Now().Add(delay)
 		send := func() {
 			time.Sleep(time.Until(due))
 			_, _ = w.public[from].WriteToUDP(late, w.private[to])
-			w.mu.Lock()
-			w.links[from][to].delayed--
-			w.mu.Unlock()
+			l.delayed.Add(-1)
 		}
-		if inOrder {
-			w.links[from][to].line <- send
+		if faults.Jitter == 0 {
+			l.line <- send
 		} else {
 			w.group.Go(send)
 		}
 	}
-}
-
-// draw picks at random how many copies of a datagram arrive and their delays. It also reports whether the link keeps the order.
-func (w *Network) draw(from, to int) (copies int, delays [2]time.Duration, inOrder bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	l := &w.links[from][to]
-	if l.Cut || l.rng.Float64() < l.Loss || l.delayed >= maxDelayed {
-		return 0, delays, false
-	}
-	copies = 1
-	if l.rng.Float64() < l.Duplicate {
-		copies = 2
-	}
-	for i := range copies {
-		delays[i] = l.Delay
-		if l.Jitter > 0 {
-			delays[i] += time.Duration(l.rng.Int64N(int64(l.Jitter)))
-		}
-		if delays[i] > 0 {
-			l.delayed++
-		}
-	}
-	return copies, delays, l.Jitter == 0
 }
 
 // Set changes the link from one node to another.

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -62,19 +61,10 @@ func (n *Node) prepare(dir string, flags ...string) {
 	n.t.Cleanup(func() {
 		Kill(n)
 		if n.t.Failed() && n.cmd != nil {
-			n.t.Logf("log of the node at %s:\n%s", n.MQTT, tail(n.log))
+			lines := n.Log()
+			n.t.Logf("log of the node at %s:\n%s", n.MQTT, strings.Join(lines[max(0, len(lines)-40):], "\n"))
 		}
 	})
-}
-
-// tail returns the last 40 lines of a file.
-func tail(file string) []byte {
-	b, err := os.ReadFile(file)
-	if err != nil {
-		return []byte(err.Error())
-	}
-	lines := bytes.SplitAfter(b, []byte("\n"))
-	return bytes.Join(lines[max(0, len(lines)-40):], nil)
 }
 
 // Start starts the node's process. It first waits until the previous process, if any, has exited.

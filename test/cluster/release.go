@@ -2,16 +2,16 @@ package cluster
 
 import (
 	"archive/zip"
-	"bytes"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Release returns the path of the program of the first release, which supports machine level 1.
@@ -35,83 +35,42 @@ func released(t testing.TB, release string) string {
 	t.Helper()
 	buildingRelease.Lock()
 	defer buildingRelease.Unlock()
-	kept, err := keptRelease(release)
-	if err != nil {
-		t.Skipf("left out: %s needs the program of release %.7s: %v", t.Name(), release, err)
-	}
+	dir, err := binaries()
+	kit.Must(t, err)
+	made := sha256.Sum256([]byte(runtime.Version() + " " + os.Getenv("FOXMQ_BUILD")))
+	kept := filepath.Join(filepath.Dir(dir), fmt.Sprintf("release-%.7s-%x", release, made[:8])) // cached between test runs
 	if _, err := os.Stat(kept); err == nil {
 		return kept
 	}
-	dir, err := releaseSource(release)
-	if err != nil {
+	source, bin := t.TempDir(), filepath.Join(dir, "foxmq-release")
+	if err := checkOut(release, source); err != nil {
 		t.Skipf("left out: %s needs the program of release %.7s: %v", t.Name(), release, err)
 	}
-	bin, err := compile(dir, "foxmq-release", "-trimpath")
-	if err == nil {
-		err = os.Rename(bin, kept)
-	}
-	if err != nil {
-		t.Fatalf("release %.7s: %v", release, err)
-	}
+	kit.Must(t, compile(source, bin, "-trimpath"))
+	kit.Must(t, os.Rename(bin, kept))
 	return kept
 }
 
-// keptRelease returns the path at which a release's program is cached between test runs.
-func keptRelease(release string) (string, error) {
-	dir, err := binaries()
-	made := sha256.Sum256([]byte(runtime.Version() + " " + os.Getenv("FOXMQ_BUILD")))
-	return filepath.Join(filepath.Dir(dir), fmt.Sprintf("release-%.7s-%x", release, made[:8])), err
-}
-
-// releaseSource returns a new directory with the source code of a release, and checks that the modules it needs are available. An error
-// says what is missing and how to get it.
-func releaseSource(release string) (string, error) {
-	dir, err := binaries()
-	if err != nil {
-		return "", err
-	}
-	if dir, err = os.MkdirTemp(dir, release); err != nil {
-		return "", err
-	}
-	if err := checkOut(release, dir); err != nil {
-		return "", err
-	}
-	list := exec.Command("go", "list", "-deps", daemon)
-	list.Dir = dir
-	if _, err := list.Output(); err != nil {
-		return "", fmt.Errorf("modules are missing; run this test once while online: %w", explain(err))
-	}
-	return dir, nil
-}
-
-// checkOut writes the source code of a commit, without test/ and docs/, to an empty directory.
+// checkOut writes the source code of a commit, without test/ and docs/, to an empty directory, and checks that the modules it needs are
+// available. An error says what is missing and how to get it.
 func checkOut(commit, dir string) error {
-	git, err := exec.LookPath("git")
+	root, err := output("", "git", "rev-parse", "--show-toplevel")
 	if err != nil {
-		return fmt.Errorf("git is missing; install it: %w", err)
+		return fmt.Errorf("git or the history is missing; install git and use a clone of the repository: %w", err)
 	}
-	root, err := exec.Command(git, "rev-parse", "--show-toplevel").Output()
+	archive, err := output(strings.TrimSpace(root), "git", "archive", "--format=zip", commit, "--", ".", ":!test", ":!docs")
 	if err != nil {
-		return fmt.Errorf("the history is missing; use a clone of the repository: %w", explain(err))
+		return fmt.Errorf("the commit is missing; run git fetch --unshallow: %w", err)
 	}
-	command := exec.Command(git, "archive", "--format=zip", commit, "--", ".", ":!test", ":!docs")
-	command.Dir = string(bytes.TrimSpace(root))
-	archive, err := command.Output()
-	if err != nil {
-		return fmt.Errorf("the commit is missing; run git fetch --unshallow: %w", explain(err))
-	}
-	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
+	source, err := zip.NewReader(strings.NewReader(archive), int64(len(archive)))
 	if err != nil {
 		return err
 	}
-	return os.CopyFS(dir, files)
-}
-
-// explain adds the last line of a command's standard error to its error.
-func explain(err error) error {
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		said := bytes.TrimSpace(exit.Stderr)
-		return fmt.Errorf("%w: %s", err, said[bytes.LastIndexByte(said, '\n')+1:])
+	if err := os.CopyFS(dir, source); err != nil {
+		return err
 	}
-	return err
+	if _, err := output(dir, "go", "list", "-deps", daemon); err != nil {
+		return fmt.Errorf("modules are missing; run this test once while online: %w", err)
+	}
+	return nil
 }

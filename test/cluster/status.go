@@ -24,8 +24,6 @@ type Status struct {
 		Waiting   int    `json:"waiting"`
 		Missing   int    `json:"missing"`
 		PoolCount int    `json:"pool_count"`
-		Dropped   uint64 `json:"dropped"`
-		Stale     uint64 `json:"stale_events"`
 		Disputes  uint64 `json:"disputes"`
 		Level     Level  `json:"level"`
 

@@ -77,16 +77,11 @@ func (s *KafkaServer) Read() []Got {
 }
 
 func (s *KafkaServer) arrive(r *kgo.Record) {
-	got := Got{Target: r.Topic, Payload: string(r.Value)}
+	headers := map[string]string{}
 	for _, h := range r.Headers {
-		switch h.Key {
-		case "foxmq-id":
-			got.ID = string(h.Value)
-		case "mqtt-topic":
-			got.Topic = string(h.Value)
-		}
+		headers[h.Key] = string(h.Value)
 	}
-	s.arrivals.add(got)
+	s.arrivals.add(Got{Target: r.Topic, Topic: headers["mqtt-topic"], ID: headers["foxmq-id"], Payload: string(r.Value)})
 }
 
 // Put writes records with the key "key".

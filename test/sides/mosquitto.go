@@ -47,14 +47,8 @@ func Mosquitto(t testing.TB, lines ...string) *MosquittoServer {
 }
 
 func (s *MosquittoServer) arrive(p *mqtt.Publish) {
-	got := Got{Target: p.Topic, Topic: p.Topic, Payload: string(p.Payload)}
 	f, _ := mqtt.ParseForward(p.Forward)
-	for name, value := range f.UserProperties.All() {
-		if name == "foxmq-id" {
-			got.ID = value
-		}
-	}
-	s.add(got)
+	s.add(Got{Target: p.Topic, Topic: p.Topic, ID: f.UserProperties.Get("foxmq-id"), Payload: string(p.Payload)})
 }
 
 // Put publishes at QoS 1.

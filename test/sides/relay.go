@@ -91,13 +91,9 @@ func (r *Relay) serve(ctx context.Context, bridge net.Conn) {
 		if err != nil {
 			return
 		}
-		if !l.passesAnswer(r.fault.Load()) {
-			continue
+		if l.passesAnswer(r.fault.Load()) && pace.Sleep(ctx, time.Duration(r.delay.Load())) {
+			_, _ = bridge.Write(buffer[:n]) // the other direction notices a failure
 		}
-		if !pace.Sleep(ctx, time.Duration(r.delay.Load())) {
-			return
-		}
-		_, _ = bridge.Write(buffer[:n]) // the other direction notices a failure
 	}
 }
 
