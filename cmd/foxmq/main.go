@@ -70,7 +70,7 @@ func run(ctx context.Context, args []string, std stdio) int {
 func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	started = new(bool)
 	root = newGroup("foxmq", "An MQTT broker that runs as a cluster without a leader",
-		newRun(), newCheck(), newDev(), newAddressBook(), newVersion(),
+		newRun(), newCheck(), newImport(), newDev(), newAddressBook(), newVersion(),
 		newPub(), newSub(), newGet(), newClaim(), newRequest(), newReply(), newReceipt(), newBench(),
 		newUser(), newToken(), newBan(), newDisconnect(), newQuota(),
 		newQueue(), newClaims(), newTimers(), newRetained(), newHistory(), newBridge(),

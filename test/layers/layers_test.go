@@ -15,7 +15,7 @@ const module = "github.com/foxmq/foxmq"
 // folders are those of internal/. Each may import only those before it.
 var folders = []string{
 	"util", "mqtt", "tlsutil", "consensus", "store", "platform", "config", "listener", "addressbook", "client", "cluster", "gossip",
-	"replica", "sim", "users", "trace", "history", "node", "bridge", "broker", "admin",
+	"replica", "sim", "users", "trace", "history", "node", "bridge", "broker", "admin", "migrate",
 }
 
 // apart are folders that must not import some of those before them.

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/bridge/spec"
+	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/migrate"
+	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/hint"
+)
+
+func newImport() *cobra.Command {
+	return newGroup("import", "Take over another broker's configuration", &cobra.Command{
+		Use: "mosquitto FILE [CONFIG_DIR]", Short: "Translate a mosquitto.conf, and print what differs", Args: arguments(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			dir := append(args, config.DefaultDir)[1]
+			all, err := migrate.Mosquitto(args[0], dir, func(difference string) { cmd.Println(difference) })
+			if err == nil {
+				err = cmp.Or(os.MkdirAll(filepath.Join(dir, spec.SecretsDir), 0o700), files.WriteAll(all, false))
+			}
+			if err == nil {
+				cmd.Printf("wrote %d files; next: foxmq check %s\n", len(all), dir)
+			}
+			return hint.On(err, os.ErrExist, "name a new directory after the file")
+		},
+	})
+}

@@ -1,0 +1,101 @@
+package migrate
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/foxmq/foxmq/internal/util/files"
+)
+
+// option is a line of mosquitto.conf. Its label has the file, the line and the name, but not the value, which may be a secret.
+type option struct{ label, name, value string }
+
+// section has the options of a listener, a bridge or the whole broker. Translating an option removes it, so that none is overlooked.
+type section []option
+
+// take removes an option under all its names, and returns its last line, or the zero option.
+func (s *section) take(names ...string) (last option) {
+	*s = slices.DeleteFunc(*s, func(o option) bool {
+		if slices.Contains(names, o.name) {
+			last = o
+		}
+		return last == o
+	})
+	return last
+}
+
+// anyOf matches a whole text against any of the expressions in a list that is separated by white space.
+func anyOf(list string) func(string) bool {
+	return regexp.MustCompile("^(" + strings.Join(strings.Fields(list), "|") + ")$").MatchString
+}
+
+var (
+	ofLogin    = anyOf(`allow_anonymous password_file acl_file`)
+	ofListener = anyOf(`port bind_address protocol socket_domain bind_interface mount_point (ca|cert|key|crl)file capath tls_.* psk_hint
+		require_certificate use_.* max(imum)?_qos listener_allow_anonymous`)
+	ofBridge = anyOf(`address(es)? topic bridge_.* (remote_)?(clientid|username|password) keepalive_interval start_type try_private`)
+	isText   = anyOf(`.*(file|path|_dir) (remote_)?(clientid|username|password) clientid_prefixes`) // # begins no comment in these
+	isSwitch = anyOf(`.*allow_.* per_listener_settings require_certificate use_.* try_private retain_available bridge_outgoing_retain`)
+	switches = map[string]string{"true": "true", "1": "true", "false": "false", "0": "false"}
+)
+
+// read sorts a file's options into sections. As in Mosquitto, each file begins at the default listener, and includes do not nest.
+func (t *translation) read(path string, included bool) error {
+	text, err := files.ReadText(path)
+	listener, bridge := &t.unnamed, &t.global
+	for i, line := range strings.Split(string(text), "\n") {
+		words := strings.Fields(line)
+		if err != nil || len(words) == 0 || words[0][0] == '#' {
+			continue
+		}
+		o := option{fmt.Sprintf("%s:%d: %.40s", path, i+1, words[0]), words[0], strings.TrimSpace(strings.TrimSpace(line)[len(words[0]):])}
+		if isSwitch(o.name) && len(words) > 1 {
+			o.value = switches[words[1]]
+		} else if !isText(o.name) {
+			o.value, _, _ = strings.Cut(strings.Join(words[1:], " "), " #")
+		}
+		switch {
+		case o.value == "":
+			err = fmt.Errorf("%s:%d: want an option, a space and its value; a switch is true or false", path, i+1)
+		case o.name == "include_dir" && !included:
+			err = t.include(o)
+		case o.name == "per_listener_settings":
+			t.perListener = o.value == "true"
+		case o.name == "listener":
+			listener = &section{o}
+			t.listeners = append(t.listeners, listener)
+		case o.name == "connection":
+			bridge = &section{o}
+			t.bridges = append(t.bridges, bridge)
+		case ofListener(o.name), ofLogin(o.name) && t.perListener:
+			*listener = append(*listener, o)
+		case ofBridge(o.name):
+			*bridge = append(*bridge, o)
+		default:
+			t.global = append(t.global, o)
+		}
+	}
+	return err
+}
+
+// include reads a directory's files in Mosquitto's order: A, a, B, b.
+func (t *translation) include(dir option) error {
+	entries, err := os.ReadDir(dir.value)
+	if err != nil {
+		return fmt.Errorf("%s: %w", dir.label, err)
+	}
+	byLetter := func(a, b rune) int { return cmp.Or(int(unicode.ToUpper(a)-unicode.ToUpper(b)), int(a-b)) }
+	slices.SortFunc(entries, func(a, b os.DirEntry) int { return slices.CompareFunc([]rune(a.Name()), []rune(b.Name()), byLetter) })
+	for _, e := range entries {
+		if err == nil && e.Name() != ".conf" && filepath.Ext(e.Name()) == ".conf" {
+			err = t.read(filepath.Join(dir.value, e.Name()), true)
+		}
+	}
+	return err
+}

@@ -1,0 +1,242 @@
+package migrate
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/test/kit"
+)
+
+const (
+	serverTLS = "\ncertfile server.crt\nkeyfile server.key\n"
+	mutualTLS = serverTLS + "cafile ann.crt\nrequire_certificate true\nuse_identity_as_username true\n"
+	acl       = "topic public/#\ntopic write inbox\nuser ann\ntopic home/#\ntopic deny home/safe\npattern devices/%u/#\n"
+)
+
+// An attempt is "URL CLIENT_ID TOPIC BYTES": a client publishes, and must get its own message. The client "cert" has ann's certificate.
+// Both brokers allow those in yes, and neither those in no. Only Mosquitto allows those in lost, and the import must say why.
+var configurations = map[string]struct {
+	text    string
+	more    map[string]string
+	yes, no []string
+	lost    map[string]string
+}{
+	"container": {
+		text: "persistence true\nlog_dest stdout\nlistener P1 0.0.0.0\nallow_anonymous true",
+		yes:  []string{"HOST:P1 c a 1", "any:thing@HOST:P1 c a 1"},
+	},
+	"includes": {
+		text: "# Local settings go into conf.d\npid_file DIR/pid\ninclude_dir DIR/conf.d",
+		more: map[string]string{
+			"conf.d/a.conf": "listener P1 127.0.0.1\nallow_anonymous true\n", "conf.d/z.conf.bak": "allow_anonymous true\n",
+			"conf.d/B.conf": "allow_anonymous false # at last\r\npassword_file  passwd\r\n",
+		},
+		yes: []string{"ann:secret@HOST:P1 c a 1"},
+		no:  []string{"HOST:P1 c a 1", "ann:wrong@HOST:P1 c a 1", "eve:secret@HOST:P1 c a 1"},
+	},
+	"guests": {
+		text: "port P1\nbind_address 127.0.0.1\nallow_anonymous 1\npassword_file passwd\nacl_file acl",
+		yes:  []string{"HOST:P1 c public/a 1", "ann:secret@HOST:P1 c home/a 1", "ann:secret@HOST:P1 c devices/ann/a 1"},
+		no: []string{
+			"HOST:P1 c home/a 1", "HOST:P1 c inbox 1", "ann:secret@HOST:P1 c home/safe 1", "ann:secret@HOST:P1 c devices/bob/a 1",
+			"eve:x@HOST:P1 c public/a 1", "ann@HOST:P1 c home/a 1",
+		},
+	},
+	"no passwords": {
+		text: "listener P1 127.0.0.1\nallow_anonymous true\nacl_file acl",
+		yes:  []string{"HOST:P1 c public/a 1"}, no: []string{"HOST:P1 c home/a 1", "eve:x@HOST:P1 c home/a 1"},
+		lost: map[string]string{"ann:x@HOST:P1 c home/a 1": "no rights until mosquitto_passwd"},
+	},
+	"web": {
+		text: "password_file passwd\nlistener P1 127.0.0.1\nlistener P2" + serverTLS + "tls_version tlsv1.2\nlistener P3\nprotocol websockets" + serverTLS,
+		yes:  []string{"ann:secret@HOST:P1 c a 1", "mqtts://ann:secret@HOST:P2 c a 1", "wss://ann:secret@HOST:P3 c a 1"},
+		no:   []string{"mqtts://HOST:P2 cert a 1", "wss://HOST:P3 c a 1", "ann:secret@HOST:P2 c a 1"},
+	},
+	"certificates": {
+		text: "allow_anonymous true\nlistener P1 127.0.0.1\nlistener P2 127.0.0.1" + mutualTLS,
+		yes:  []string{"mqtts://HOST:P2 cert a 1"}, no: []string{"mqtts://HOST:P2 c a 1", "mqtts://ann@HOST:P2 c a 1"},
+		lost: map[string]string{"HOST:P1 c a 1": ":2: listener: left out"},
+	},
+	"certificates and ACL": {
+		text: "password_file passwd\nacl_file acl\nlistener P1 127.0.0.1" + mutualTLS,
+		no:   []string{"mqtts://HOST:P1 cert other 1", "mqtts://ann:secret@HOST:P1 c home/a 1"},
+		lost: map[string]string{"mqtts://HOST:P1 cert home/a 1": "no rights until mosquitto_passwd"},
+	},
+	"per listener": {
+		text: "per_listener_settings true\nlistener P1 127.0.0.1\nallow_anonymous true\nlistener P2 127.0.0.1\npassword_file passwd",
+		yes:  []string{"ann:secret@HOST:P2 c a 1"}, no: []string{"HOST:P2 c a 1"},
+		lost: map[string]string{"HOST:P1 c a 1": ":2: listener: left out"},
+	},
+	"limits": {
+		text: `listener P1 127.0.0.1
+			max_connections -1
+			allow_anonymous true
+			clientid_prefixes plant-
+			max_packet_size 100000
+			message_size_limit 2000
+			max_inflight_messages 0
+			max_queued_messages 200
+			persistent_client_expiration 2m`,
+		yes: []string{"HOST:P1 plant-1 a 1900"}, no: []string{"HOST:P1 office-1 a 1", "HOST:P1 plant-1 a 2001"},
+		lost: map[string]string{"HOST:P1 plant-1 a 2000": "max-packet-size = 2000 (bytes, with topic and properties)"},
+	},
+	"sockets": {
+		text: "allow_anonymous true\nlistener P1 127.0.0.1 # sensors\nlistener P2\nprotocol websockets\nlistener P3 127.0.0.1\nlistener 0 s",
+		yes:  []string{"HOST:P1 c a 1", "ws://HOST:P2 c a 1", "unix://DIR/s c a 1"},
+		lost: map[string]string{"HOST:P3 c a 1": ":5: listener: left out"},
+	},
+}
+
+func TestSameRights(t *testing.T) {
+	for name, c := range configurations {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			trust := s.credentials()
+			for name, text := range c.more {
+				s.write(name, text)
+			}
+			expect := func(broker string, want bool, attempts ...string) {
+				for _, a := range attempts {
+					if s.allows(a, trust.Clone()) != want {
+						t.Errorf("%s: %s: want %v", broker, a, want)
+					}
+				}
+			}
+			stop := s.mosquitto("mosquitto.conf", c.text, "P1")
+			s.allows("HOST:P1 c a 1", trust.Clone()) // Mosquitto answers only when all its listeners are open
+			expect("Mosquitto", true, c.yes...)
+			expect("Mosquitto", false, c.no...)
+			var lost, says []string
+			for attempt, why := range c.lost {
+				lost, says = append(lost, attempt), append(says, why)
+			}
+			expect("Mosquitto", true, lost...)
+			stop()
+			s.run("foxmq import mosquitto mosquitto.conf", 0, append(says, "user: no counterpart")...)
+			s.foxmq("")
+			expect("FoxMQ", true, c.yes...)
+			expect("FoxMQ", false, append(lost, c.no...)...)
+		})
+	}
+}
+
+// credentials writes the files that the configurations name, and returns ann's side of TLS.
+func (s *site) credentials() *tls.Config {
+	s.write("acl", acl)
+	s.run("mosquitto_passwd -c -b passwd ann secret", 0)
+	kit.WriteCertificate(s, s.dir+"/server.crt", s.dir+"/server.key")
+	roots, err := tlsutil.ReadAuthorities(s.dir + "/server.crt")
+	kit.Must(s, err)
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	kit.Must(s, err)
+	ann := &x509.Certificate{Subject: pkix.Name{CommonName: "ann"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, ann, ann, key.Public(), key)
+	kit.Must(s, err)
+	kit.Must(s, os.WriteFile(s.dir+"/ann.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
+	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+}
+
+func (s *site) allows(attempt string, trust *tls.Config) bool {
+	words, ctx, got := strings.Fields(strings.Replace(attempt, "HOST", "127.0.0.1", 1)), kit.Context(s), make(chan string, 2)
+	if words[1] != "cert" {
+		trust.Certificates = nil
+	}
+	c, err := s.connect(words[0], trust, client.Options{ClientID: words[1], OnMessage: func(p *mqtt.Publish) { got <- p.Topic }})
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	size, _ := strconv.Atoi(words[3])
+	if c.Subscribe(ctx, words[2], 1) != nil || c.Publish(ctx, words[2], make([]byte, size), 1, false) != nil {
+		return false
+	}
+	// A later message shows that the first was withheld. Only guests can write what they cannot read, and they may use this topic.
+	_ = c.Subscribe(ctx, "public/end", 1)
+	_ = c.Publish(ctx, "public/end", nil, 1, false)
+	kit.Await(s, attempt, func() bool { return len(got) > 0 })
+	return <-got == words[2]
+}
+
+func TestSameBridge(t *testing.T) {
+	const text = `listener P1 127.0.0.1
+		allow_anonymous true
+		connection To.Cloud
+		address 127.0.0.1:P2
+		bridge_cafile server.crt
+		remote_username ann
+		remote_password secret
+		remote_clientid edge
+		topic +/temp out 1 rooms/ site/7/
+		topic # in 1 orders/ site/7/orders/
+		topic "" in 2 clock world/time
+		topic chat/# both 0 "" "" # both ways
+		topic plain`
+	for _, broker := range []string{"Mosquitto", "FoxMQ"} {
+		t.Run(broker, func(t *testing.T) {
+			s := newSite(t)
+			s.credentials()
+			s.mosquitto("cloud.conf", "password_file passwd\nlistener P2 127.0.0.1"+serverTLS+"listener P3 127.0.0.1", "P3")
+			if broker == "Mosquitto" {
+				s.mosquitto("edge.conf", text, "P1")
+			} else {
+				s.write("edge.conf", text)
+				s.run("foxmq import mosquitto edge.conf", 0, "foxmq bridge apply")
+				s.foxmq("")
+				kit.Await(t, "the new node takes bridges", func() bool {
+					return s.command("foxmq bridge apply --admin-token-file foxmq.d/admin-token"+admin).Run() == nil
+				})
+			}
+			var seen sync.Map
+			clients := map[string]*client.Client{}
+			for side, addr := range map[string]string{"edge": "127.0.0.1:P1", "cloud": "127.0.0.1:P3"} {
+				clients[side] = kit.Dial(t, s.fill(addr), client.Options{Username: "ann", Password: "secret", OnMessage: func(p *mqtt.Publish) {
+					if !strings.HasPrefix(string(p.Payload), side) {
+						seen.Store(string(p.Payload), p.Topic)
+					}
+				}})
+				kit.Subscribe(t, clients[side], "#", 1)
+			}
+			crossing := map[string]string{
+				"edge rooms/a/temp": "site/7/a/temp", "edge plain": "plain", "edge chat/a": "chat/a",
+				"cloud chat/b": "chat/b", "cloud site/7/orders/a/b": "orders/a/b", "cloud world/time": "clock",
+			}
+			for from := range crossing {
+				kit.Await(t, from, func() bool {
+					for _, message := range []string{"edge rooms/a/camera", "edge orders/a", "cloud plain", from} {
+						side, topic, _ := strings.Cut(message, " ")
+						kit.Publish(t, clients[side], topic, message, 1, false)
+					}
+					_, ok := seen.Load(from)
+					return ok
+				})
+			}
+			for from, to := range seen.Range {
+				if crossing[from.(string)] != to {
+					t.Errorf("%s arrives as %s", from, to)
+				}
+			}
+		})
+	}
+}
+
+func TestNothingIsOverwritten(t *testing.T) {
+	s := newSite(t)
+	s.write("m.conf", "")
+	s.write("foxmq.d/users.toml", "# mine")
+	s.run("foxmq import mosquitto m.conf", 1, "users.toml: file already exists", "new directory")
+	s.run("cat foxmq.d/users.toml foxmq.d/foxmq.toml", 1, "# mine")
+}
