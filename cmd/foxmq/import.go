@@ -15,7 +15,7 @@ import (
 )
 
 func newImport() *cobra.Command {
-	return newGroup("import", "Take over another broker's configuration", &cobra.Command{
+	return newGroup("import", "Take over another broker's configuration or retained messages", newImportRetained(), &cobra.Command{
 		Use: "mosquitto FILE [CONFIG_DIR]", Short: "Translate a mosquitto.conf, and print what differs", Args: arguments(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir := append(args, config.DefaultDir)[1]

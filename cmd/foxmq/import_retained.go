@@ -1,0 +1,134 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/client/cli"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+func newImportRetained() *cobra.Command {
+	from, to, fromFlags := cli.Connection{}, cli.Connection{MustFinish: true}, pflag.NewFlagSet("", pflag.ContinueOnError)
+	cmd := &cobra.Command{Use: "retained URL [FILTER]", Short: "Copy the retained messages of the broker at URL", Args: arguments(1, 2)}
+	wait := cmd.Flags().Duration("wait", 2*time.Second, "how long the other broker must be silent before its messages count as complete")
+	from.Bind(fromFlags)
+	for _, name := range []string{"username", "password", "password-file", "cafile", "cert", "key", "id", "protocol-version"} {
+		fromFlags.Lookup(name).Changed = true // so that the other broker never gets FOXMQ_PASSWORD
+		cmd.Flags().Var(fromFlags.Lookup(name).Value, "from-"+name, "as --"+name+", for the other broker")
+	}
+	return withConnection(cmd, &to, func(ctx context.Context, cmd *cobra.Command, args []string) error {
+		if len(args) == 0 || args[0] == "" || fromFlags.Set("server", args[0]) != nil {
+			return usagef("want the other broker's URL, such as mqtt://localhost:1884")
+		}
+		source, sourceErr := link(cmd, &from, false)
+		target, err := cleanLink(cmd, &to)
+		filter := append(args, "#")[1]
+		if err = cmp.Or(sourceErr, err, client.CheckReadable(filter)); err != nil {
+			return err
+		}
+		// A broker silently drops what exceeds a client's queue. At QoS 0 that depends on timing, so a second reading can reveal it.
+		var readings [2]map[string]mqtt.Publish
+		for i := range readings {
+			if readings[i], err = readRetained(ctx, cmd, source, filter, *wait); err != nil {
+				return hint.With(from.Explain(err), "check the URL and the flags that begin with --from-")
+			}
+		}
+		fewest := min(len(readings[0]), len(readings[1]))
+		maps.Copy(readings[0], readings[1])
+		if err := writeRetained(ctx, cmd, target, readings[0]); err != nil || len(readings[0]) == fewest {
+			return to.Explain(err)
+		}
+		return errors.New("two readings differ, so messages may be missing; raise the other broker's queue limit, and run this again")
+	})
+}
+
+// readRetained collects the messages in memory, because a broker would drop some while we wait for the cluster.
+func readRetained(ctx context.Context, cmd *cobra.Command, l client.Link, filter string, wait time.Duration) (map[string]mqtt.Publish, error) {
+	const maxBytes, overhead = 1 << 30, 256
+	found, r := map[string]mqtt.Publish{}, newRates()
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	l.Options.OnMessage = func(p *mqtt.Publish) {
+		if r.bytes.Load()+overhead*r.messages.Load() > maxBytes {
+			stop(errors.New("more than 1 GiB is retained; copy it in parts, with a filter"))
+		} else if p.Retain && len(p.Payload) > 0 {
+			// The publisher's instructions must not run with the rights of this command.
+			forward := mqtt.CutUserProperties(p.Forward, func(name, _ string) bool { return strings.HasPrefix(name, "foxmq-") })
+			found[p.Topic] = mqtt.Publish{
+				Topic: p.Topic, Payload: bytes.Clone(p.Payload), QoS: 1, Retain: true, HasExpiry: p.HasExpiry, Expiry: p.Expiry,
+				Forward: mqtt.UserProperties(forward).Add("foxmq-if", "absent"),
+			}
+			r.add(p.Size(mqtt.V5))
+		}
+	}
+	l.Options.Ping, l.Options.OnClose = true, stop
+	conn, err := l.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	limited, cancel := withTimeout(ctx, 30*time.Second, "no answer within")
+	defer cancel()
+	c, err := client.Connect(limited, conn, l.Options)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Disconnect()
+	return found, withProgress(cmd.ErrOrStderr(), func() string { return "reading: " + r.line() }, func() error {
+		err := c.Subscribe(ctx, filter, 0) // at a higher QoS, Mosquitto by default sends only the first 1,020 messages
+		for before := int64(-1); err == nil && before != r.messages.Load(); {
+			before = r.messages.Load()
+			pace.Sleep(ctx, wait)
+			err = c.Ping(ctx) // the answer comes after whatever is still on its way
+		}
+		return cmp.Or(context.Cause(ctx), err)
+	})
+}
+
+// writeRetained publishes the messages, and goes on after one that is refused.
+func writeRetained(ctx context.Context, cmd *cobra.Command, l client.Link, found map[string]mqtt.Publish) (failure error) {
+	l.Options.Agreement = true
+	publisher, r, kept := client.NewPublisher(l), newRates(), 0
+	defer publisher.Close()
+	err := withProgress(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("writing: %s of %d", r.line(), len(found)) }, func() (err error) {
+		for topics := range slices.Chunk(slices.Sorted(maps.Keys(found)), l.Options.Inflight) {
+			sent := make([]*client.Sent, len(topics))
+			errs := make([]error, len(topics))
+			for i, topic := range topics {
+				sent[i], errs[i] = publisher.Send(ctx, found[topic])
+			}
+			for i, topic := range topics {
+				if err = errs[i]; err == nil {
+					_, err = sent[i].Wait(ctx)
+				}
+				switch refused, _ := errors.AsType[*client.RefusedError](err); {
+				case err == nil:
+					r.add(len(found[topic].Payload))
+				case refused == nil || refused.Packet != mqtt.TypePublish:
+					return err
+				case refused.Failed != "":
+					kept++
+				default:
+					warn(cmd.ErrOrStderr(), printable(topic)+": "+err.Error())
+					failure = errors.New("some messages were refused; remove the cause, and run this again")
+				}
+			}
+		}
+		return nil
+	})
+	cmd.Printf("copied %d of %d readable messages; %d topics already had one\n", r.messages.Load(), len(found), kept)
+	return cmp.Or(err, failure)
+}
