@@ -20,11 +20,10 @@ var ofModule = sync.OnceValue(func() string {
 	if !ok {
 		return "unknown"
 	}
-	found := "unknown"
 	for _, m := range append(info.Deps, &info.Main) {
 		if m.Path == module && m.Version != "" {
-			found = m.Version
+			return m.Version
 		}
 	}
-	return found
+	return "unknown"
 })

@@ -28,3 +28,13 @@ func Count[T any](items []T, f func(T) bool) (count int) {
 	}
 	return count
 }
+
+// Indexes returns the numbers from 0 to n-1 that satisfy f, ascending, or nil if there are none.
+func Indexes(n int, f func(int) bool) (found []int) {
+	for i := range n {
+		if f(i) {
+			found = append(found, i)
+		}
+	}
+	return found
+}

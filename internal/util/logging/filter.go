@@ -2,6 +2,7 @@ package logging
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap/zapcore"
@@ -85,11 +86,7 @@ func isTarget(s string) bool {
 
 // any reports whether some target writes entries of that level.
 func (f *Filter) any(level zapcore.Level) bool {
-	least := f.level
-	for _, d := range f.targets {
-		least = min(least, d.level)
-	}
-	return level >= least
+	return level >= f.level || slices.ContainsFunc(f.targets, func(d directive) bool { return level >= d.level })
 }
 
 func (f *Filter) allows(target string, level zapcore.Level) bool {

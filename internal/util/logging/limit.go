@@ -19,7 +19,7 @@ const (
 // and reports their number in the field left_out of the next line with the same text.
 func Limit(log *zap.Logger) *zap.Logger {
 	return log.WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core {
-		return &limited{c, &budgets{of: map[string]*budget{}}}
+		return &limited{c, &budgets{of: map[string]*Budget{}}}
 	}))
 }
 
@@ -32,12 +32,26 @@ type limited struct {
 // budgets holds the rate limit of each log message. The texts of messages are constants, so the map stays small.
 type budgets struct {
 	mu sync.Mutex
-	of map[string]*budget // guarded by mu
+	of map[string]*Budget // guarded by mu
 }
 
-type budget struct {
-	rate    *rate.Limiter
-	leftOut int // number of messages dropped since the last one was written
+// Budget limits how often one kind of log line is written. The zero value is ready. It is not safe for concurrent use.
+type Budget struct {
+	rate    *rate.Limiter // nil before the first line
+	leftOut int           // number of lines dropped since the last one was written
+}
+
+// Spend reports whether a line may be written now, and how many were dropped before it. The first call sets the burst and the interval.
+func (b *Budget) Spend(now time.Time, burst int, interval time.Duration) (leftOut int, ok bool) {
+	if b.rate == nil {
+		b.rate = rate.NewLimiter(rate.Every(interval), burst)
+	}
+	if !b.rate.AllowN(now, 1) {
+		b.leftOut++
+		return 0, false
+	}
+	leftOut, b.leftOut = b.leftOut, 0
+	return leftOut, true
 }
 
 func (l *limited) With(fields []zapcore.Field) zapcore.Core {
@@ -62,15 +76,8 @@ func (l *limited) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore
 func (b *budgets) spend(message string, now time.Time) (leftOut int, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	of := b.of[message]
-	if of == nil {
-		of = &budget{rate: rate.NewLimiter(rate.Every(limitInterval), limitBurst)}
-		b.of[message] = of
+	if b.of[message] == nil {
+		b.of[message] = &Budget{}
 	}
-	if !of.rate.AllowN(now, 1) {
-		of.leftOut++
-		return 0, false
-	}
-	leftOut, of.leftOut = of.leftOut, 0
-	return leftOut, true
+	return b.of[message].Spend(now, limitBurst, limitInterval)
 }

@@ -1,5 +1,5 @@
 // Package pace decides how long to wait: between attempts (Backoff), to keep to a rate (Meter), or until something happens (Signal,
-// Sleep). For a plain rate with a burst, use a Limiter of golang.org/x/time/rate.
+// Sleep, Await). For a plain rate with a burst, use a Limiter of golang.org/x/time/rate.
 //
 // A Signal is safe for concurrent use; a Backoff and a Meter are not.
 package pace
@@ -60,12 +60,7 @@ type Signal chan struct{}
 func NewSignal() Signal { return make(Signal, 1) }
 
 // Raise wakes the waiting goroutine, or else the next one that waits. It never blocks.
-func (s Signal) Raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
+func (s Signal) Raise() { TrySend(s, struct{}{}) }
 
 // Wait waits for the signal, for at most d. It returns false if ctx has ended.
 func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
@@ -95,6 +90,36 @@ func Closed(c <-chan struct{}) bool {
 	case <-c:
 		return true
 	default:
+		return false
+	}
+}
+
+// TrySend sends a value on a channel unless that would mean waiting, and reports whether it did.
+func TrySend[T any](c chan<- T, value T) bool {
+	select {
+	case c <- value:
+		return true
+	default:
+		return false
+	}
+}
+
+// Send sends a value on a channel. It returns false if ctx ends first.
+func Send[T any](ctx context.Context, c chan<- T, value T) bool {
+	select {
+	case c <- value:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Await waits until a channel delivers a value or is closed. It returns false if ctx ends first.
+func Await[T any](ctx context.Context, c <-chan T) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
 		return false
 	}
 }

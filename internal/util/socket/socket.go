@@ -19,6 +19,28 @@ func CloseWrite(conn net.Conn) error {
 	return errors.ErrUnsupported
 }
 
+// Wrap returns a listener that passes each accepted connection through wrap. To refuse a connection, wrap closes it and returns nil.
+func Wrap(inner net.Listener, wrap func(net.Conn) net.Conn) net.Listener {
+	return &wrapping{inner, wrap}
+}
+
+type wrapping struct {
+	net.Listener
+	wrap func(net.Conn) net.Conn
+}
+
+func (l *wrapping) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		if conn = l.wrap(conn); conn != nil {
+			return conn, nil
+		}
+	}
+}
+
 // wanted is the size in bytes that quic-go requests from the kernel for a socket's receive and send buffers.
 const wanted = 7 << 20
 

@@ -59,26 +59,22 @@ type Expression struct {
 
 // Expressions returns the expressions of a valid document in order, without comments and empty lines.
 func Expressions(data []byte) []Expression {
-	var (
-		all   []Expression
-		table []string
-		p     unstable.Parser
-
-		counted uint32 // offset of the last expression
-		line    = 1    // line of the last expression
-	)
-	p.Reset(data)
-	for p.NextExpression() {
-		e := p.Expression()
-		path, offset := keyOf(e)
+	var all []Expression
+	var table []string
+	b := builder{line: 1}
+	for b.parser.Reset(data); b.parser.NextExpression(); {
+		e := b.parser.Expression()
+		var path []string
+		for key := e.Key(); key.Next(); {
+			b.advance(key.Node().Raw)
+			path = append(path, string(key.Node().Data))
+		}
 		if e.Kind == unstable.KeyValue {
 			path = slices.Concat(table, path)
 		} else {
 			table = path
 		}
-		line += bytes.Count(data[counted:offset], []byte{'\n'})
-		counted = offset
-		all = append(all, Expression{Path: path, First: line})
+		all = append(all, Expression{Path: path, First: b.line})
 	}
 	lines := bytes.Split(data, []byte{'\n'})
 	for i := range all {
@@ -89,17 +85,6 @@ func Expressions(data []byte) []Expression {
 		all[i].Last = lastLine(lines[:next-1])
 	}
 	return all
-}
-
-// keyOf returns the parts of an expression's key, and its offset in the document.
-func keyOf(e *unstable.Node) (parts []string, offset uint32) {
-	for key := e.Key(); key.Next(); {
-		if parts == nil {
-			offset = key.Node().Raw.Offset
-		}
-		parts = append(parts, string(key.Node().Data))
-	}
-	return parts, offset
 }
 
 // lastLine returns the number of the last line that is neither empty nor a comment.
