@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // The contents of a data directory.
@@ -67,14 +69,14 @@ func checkKinds(dir string) error {
 			return &CorruptError{Path: filepath.Join(dir, name), What: "it is not a directory"}
 		}
 	}
-	files := []string{nameState, nameProofs, nameUnsynced, nameUnused, nameInstall}
+	names := []string{nameState, nameProofs, nameUnsynced, nameUnused, nameInstall}
 	entries, _ := os.ReadDir(filepath.Join(dir, nameLog)) // none if it does not exist
 	for _, e := range entries {
 		if e.Name() != asideDir {
-			files = append(files, filepath.Join(nameLog, e.Name()))
+			names = append(names, filepath.Join(nameLog, e.Name()))
 		}
 	}
-	for _, name := range files {
+	for _, name := range names {
 		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.IsDir() {
 			return &CorruptError{Path: filepath.Join(dir, name), What: whatIsDirectory}
 		}
@@ -82,10 +84,7 @@ func checkKinds(dir string) error {
 	return nil
 }
 
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return !errors.Is(err, fs.ErrNotExist)
-}
+func exists(path string) bool { return files.Exists(path) }
 
 // syncDirs makes created, renamed and removed names durable.
 func syncDirs(dirs ...string) error {

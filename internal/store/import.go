@@ -53,15 +53,11 @@ func (i *Import) resume() error {
 	if err := os.MkdirAll(i.dir, 0o700); err != nil {
 		return err
 	}
-	state, err := openState(filepath.Join(i.dir, nameState), false)
+	state, h, err := openState(filepath.Join(i.dir, nameState), false)
 	if err != nil {
 		return err
 	}
 	i.state = state
-	h, err := state.readHeader()
-	if err != nil {
-		return err
-	}
 	if h.Segment != 0 || !bytes.Equal(h.Meta, i.identity) {
 		return errOther
 	}
@@ -211,7 +207,11 @@ func finishInstall(dir string, stepped func(string)) error {
 	fetch := filepath.Join(dir, nameFetch)
 	for _, name := range []string{nameLog, nameState} {
 		if from, to := filepath.Join(fetch, name), filepath.Join(dir, name); exists(from) {
-			if err := replace(from, to, stepped); err != nil {
+			if err := os.RemoveAll(to); err != nil { // a rename does not replace a directory
+				return err
+			}
+			stepped(name + " removed")
+			if err := os.Rename(from, to); err != nil {
 				return err
 			}
 			stepped(name + " replaced")
@@ -225,13 +225,4 @@ func finishInstall(dir string, stepped func(string)) error {
 	}
 	stepped("marker removed")
 	return errors.Join(os.RemoveAll(fetch), syncDirs(dir))
-}
-
-// replace is a rename that also replaces directories.
-func replace(from, to string, stepped func(string)) error {
-	if err := os.RemoveAll(to); err != nil {
-		return err
-	}
-	stepped(filepath.Base(to) + " removed")
-	return os.Rename(from, to)
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -100,11 +101,7 @@ func (b Bytes) Size() int { return len(b) }
 
 // Records converts byte slices to records.
 func Records(list ...[]byte) []Record {
-	records := make([]Record, len(list))
-	for i, b := range list {
-		records[i] = Bytes(b)
-	}
-	return records
+	return container.Map(list, func(b []byte) Record { return Bytes(b) })
 }
 
 // Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error none of the batch is in the log, and

@@ -50,7 +50,7 @@ func openLog(cfg LogConfig, from uint64) (_ *Log, t FoundLog, err error) {
 		return nil, t, err
 	}
 	for i := range live {
-		if err := cfg.syncFile(live[i].number); err != nil {
+		if err := cfg.change(live[i].number, File.Sync); err != nil && !errors.Is(err, os.ErrNotExist) { // cut may have removed it
 			return nil, t, err
 		}
 	}
@@ -121,11 +121,16 @@ func (cfg LogConfig) cut(bad []inspected) (int64, error) {
 	if first.whole == 0 {
 		return bytes, removeIfThere(cfg.FS, cfg.path(first.number))
 	}
-	f, err := cfg.FS.Open(cfg.path(first.number), os.O_RDWR)
+	return bytes, cfg.change(first.number, func(f File) error { return f.Truncate(first.whole) })
+}
+
+// change opens a segment's file for writing, passes it to the function do, and closes it.
+func (cfg LogConfig) change(number uint64, do func(File) error) error {
+	f, err := cfg.FS.Open(cfg.path(number), os.O_RDWR)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	return bytes, errors.Join(f.Truncate(first.whole), f.Close())
+	return errors.Join(do(f), f.Close())
 }
 
 // setAside cuts a log at the damage for which openLog returned a *CorruptError. It keeps a copy of the affected segments in asideDir, and
@@ -196,17 +201,6 @@ func (cfg LogConfig) dropBroken(old, live []inspected, from uint64) (kept []insp
 		err = errors.Join(err, removeIfThere(cfg.FS, cfg.path(in.number)))
 	}
 	return chain[first:len(old)], dropped, err
-}
-
-func (cfg LogConfig) syncFile(number uint64) error {
-	f, err := cfg.FS.Open(cfg.path(number), os.O_RDWR)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil // it had no valid data and was removed
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }
 
 func (cfg LogConfig) path(segment uint64) string { return filepath.Join(cfg.Dir, segmentName(segment)) }

@@ -28,11 +28,7 @@ func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 	var found FoundLog
 	var err error
 	if checkpoint > 0 {
-		var first bool
-		if found.Base, first, err = recoverBase(cfg, checkpoint); err == nil && first {
-			err = cfg.removeBefore(checkpoint)
-		}
-		if err != nil {
+		if found.Base, err = recoverBase(cfg, checkpoint); err != nil {
 			return nil, found, err
 		}
 	}
@@ -63,22 +59,21 @@ func OpenLog(cfg LogConfig, checkpoint uint64) (*Log, FoundLog, error) {
 
 const whatIsMissing = "it is missing"
 
-// recoverBase returns the checkpoint's base, which is never nil, and whether the log before the base is obsolete.
-func recoverBase(cfg LogConfig, segment uint64) (base []byte, first bool, err error) {
+// recoverBase returns the checkpoint's base, which is never nil. It removes the log before the base if that is obsolete.
+func recoverBase(cfg LogConfig, segment uint64) ([]byte, error) {
 	path := filepath.Join(cfg.Dir, baseName(segment))
-	base, first, err = readBase(cfg.FS, path, segment)
+	base, first, err := readBase(cfg.FS, path, segment)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = &CorruptError{Path: path, What: whatIsMissing}
 	}
-	return base, first, err
-}
-
-func (cfg LogConfig) removeBefore(before uint64) error {
+	if !first {
+		return base, err
+	}
 	numbers, err := listNumbered(cfg.FS, cfg.Dir, logSuffix)
 	for _, n := range numbers {
-		if n < before {
+		if n < segment {
 			err = errors.Join(err, cfg.FS.Remove(cfg.path(n)))
 		}
 	}
-	return err
+	return base, err
 }

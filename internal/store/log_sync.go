@@ -91,21 +91,18 @@ func (l *Log) run(ctx context.Context) error {
 func (l *Log) flush() error { return l.SyncThrough(math.MaxUint64) }
 
 // SyncThrough syncs all segments with a number below the given one. It may run during Append.
-func (l *Log) SyncThrough(segment uint64) error {
+func (l *Log) SyncThrough(segment uint64) (err error) {
+	defer annotate(&err, "sync the log")
 	l.syncing <- struct{}{}
 	defer func() { <-l.syncing }()
 	open, unnamed := l.unsynced(segment)
-	var err error
 	for _, w := range open {
 		err = errors.Join(err, l.sync(w))
 	}
 	if len(unnamed) > 0 {
 		err = errors.Join(err, l.syncNames(unnamed))
 	}
-	if err != nil {
-		return fmt.Errorf("sync the log: %w", err)
-	}
-	return nil
+	return err
 }
 
 // syncJob is a segment to be synced, with a copy of its state from before the sync.

@@ -66,15 +66,11 @@ func Repair(dir string) (damage *CorruptError, bytes int64, err error) {
 		return nil, 0, err
 	}
 	defer unlock()
-	state, err := openState(filepath.Join(dir, nameState), true)
+	state, h, err := openState(filepath.Join(dir, nameState), true)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer func() { err = errors.Join(err, state.close()) }()
-	h, err := state.readHeader()
-	if err != nil {
-		return nil, 0, err
-	}
 	cfg := LogConfig{FS: OS(), Dir: filepath.Join(dir, nameLog), Replicated: true}
 	log, found, err := OpenLog(cfg, h.Segment)
 	if err != nil {

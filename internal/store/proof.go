@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // proofs is the content of the file CERTIFICATES. It has a proof for each checkpoint that could be the current one after a crash. Proofs
@@ -37,12 +39,7 @@ func (p *proofs) find(meta []byte) []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	of := sha256.Sum256(meta)
-	for _, one := range p.all {
-		if one.of == of {
-			return one.bytes
-		}
-	}
-	return nil
+	return container.Find(p.all, func(one proof) bool { return one.of == of }).bytes
 }
 
 // add stores the proof of a checkpoint.

@@ -30,13 +30,11 @@ func ReadSample(dir string) (Sample, error) {
 	if info, err := os.Stat(log); err != nil || !info.IsDir() {
 		return Sample{}, nil
 	}
-	for range relists {
-		s, err := sampleLog(OS(), log)
-		if !errors.Is(err, os.ErrNotExist) {
+	for tries := 0; ; tries++ {
+		if s, err := sampleLog(OS(), log); !errors.Is(err, os.ErrNotExist) || tries == relists {
 			return s, err
 		}
 	}
-	return sampleLog(OS(), log)
 }
 
 // relists is how many times the log's files are listed again if one has disappeared, since an open store removes old files.

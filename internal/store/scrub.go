@@ -86,11 +86,8 @@ func (r *scrub) chunk(s *state, last *[]byte) (read int, err error) {
 		return 0, r.damage(err)
 	}
 	defer func() { _ = tx.Rollback() }()
-	c, err := s.reader(tx, *last)
-	if err == nil {
-		err = c.next()
-	}
-	if err != nil {
+	c := &reader{state: s, tx: tx, last: *last}
+	if err := c.next(); err != nil {
 		return 0, r.damage(err)
 	}
 	for _, rec := range c.records {

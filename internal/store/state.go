@@ -67,19 +67,23 @@ func createState(path string) (*state, error) {
 	return s, nil
 }
 
-func openState(path string, readOnly bool) (*state, error) {
-	s := &state{path: path}
+// openState opens an existing state file, and reads its header.
+func openState(path string, readOnly bool) (s *state, h header, err error) {
+	s = &state{path: path}
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0:
-		return nil, s.corrupt("it is missing or empty")
+		return nil, h, s.corrupt("it is missing or empty")
 	case err == nil:
 		err = s.open(readOnly)
 	}
-	if err != nil {
-		return nil, errors.Join(err, s.close())
+	if err == nil {
+		h, err = s.readHeader()
 	}
-	return s, nil
+	if err != nil {
+		return nil, h, errors.Join(err, s.close())
+	}
+	return s, h, nil
 }
 
 func (s *state) open(readOnly bool) error {

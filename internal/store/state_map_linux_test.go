@@ -87,7 +87,7 @@ func TestAStateFileWithoutRoomIsNotTakenForDamaged(t *testing.T) {
 	if err := os.Truncate(path, 1<<30); err != nil {
 		t.Fatal(err)
 	}
-	_, err := openState(path, false)
+	_, _, err := openState(path, false)
 	if err == nil || isContentError(err) || !strings.Contains(err.Error(), "raise the limit of address space (ulimit -v") {
 		t.Errorf("a file that does not fit: %v", err)
 	}

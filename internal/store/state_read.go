@@ -21,33 +21,28 @@ type record struct {
 // touch the memory map, where a damaged page would cause a panic.
 type reader struct {
 	state   *state
-	cursor  *bbolt.Cursor // nil at the end
-	last    []byte        // stored key after which the next chunk begins; nil: at the first record
+	tx      *bbolt.Tx
+	cursor  *bbolt.Cursor // nil before the first chunk
+	ended   bool
+	last    []byte // stored key after which the next chunk begins; nil: at the first record
 	records []record
 	buf     []byte
-}
-
-// reader returns a reader that starts after the given stored key, or with the first record if that key is nil.
-func (s *state) reader(tx *bbolt.Tx, after []byte) (*reader, error) {
-	r := &reader{state: s, last: after}
-	err := s.guard("read", func() error {
-		b := tx.Bucket(bucketRecords)
-		if b == nil {
-			return s.corrupt(noRecords)
-		}
-		r.cursor = b.Cursor()
-		return nil
-	})
-	return r, err
 }
 
 // next reads the next chunk into r.records, which is empty at the end.
 func (r *reader) next() error {
 	r.records, r.buf = r.records[:0], r.buf[:0]
-	if r.cursor == nil {
+	if r.ended {
 		return nil
 	}
 	return r.state.guard("read", func() error {
+		if r.cursor == nil {
+			b := r.tx.Bucket(bucketRecords)
+			if b == nil {
+				return r.state.corrupt(noRecords)
+			}
+			r.cursor = b.Cursor()
+		}
 		stored, value := r.seek()
 		for ; stored != nil; stored, value = r.cursor.Next() {
 			if r.last != nil && bytes.Compare(stored, r.last) <= 0 {
@@ -58,7 +53,7 @@ func (r *reader) next() error {
 				return nil
 			}
 		}
-		r.cursor = nil
+		r.ended = true
 		return nil
 	})
 }
@@ -90,10 +85,10 @@ func (r *reader) add(stored, value []byte) {
 
 // each calls f with each record after a stored key, and returns their number. A wrong checksum is an error.
 func (s *state) each(tx *bbolt.Tx, after []byte, f func(key, value []byte) error) (n uint64, err error) {
-	r, err := s.reader(tx, after)
-	for err == nil {
+	r := &reader{state: s, tx: tx, last: after}
+	for {
 		if err = r.next(); err != nil || len(r.records) == 0 {
-			break
+			return n, err
 		}
 		for _, rec := range r.records {
 			if !rec.ok {
@@ -105,7 +100,6 @@ func (s *state) each(tx *bbolt.Tx, after []byte, f func(key, value []byte) error
 			n++
 		}
 	}
-	return n, err
 }
 
 // load calls f with every record of a transaction, and verifies them and their number.

@@ -144,10 +144,7 @@ func (s *Store) open() (err error) {
 	if err = finishInstall(dir, s.stepped); err != nil {
 		return fmt.Errorf("finish an install: %w", err)
 	}
-	if s.state, err = s.openState(); err != nil {
-		return err
-	}
-	h, err := s.state.readHeader()
+	h, err := s.openState()
 	if err != nil {
 		return err
 	}
@@ -163,31 +160,20 @@ func (s *Store) open() (err error) {
 
 // openState opens the state file. It creates one only in a new directory: one without a log or a checkpoint, to which the node has never
 // appended an event of its own. It replaces a damaged state file if the state can be rebuilt from the log.
-func (s *Store) openState() (*state, error) {
+func (s *Store) openState() (h header, err error) {
 	path := s.path(nameState)
-	if !exists(s.path(nameUnused)) || exists(s.path(nameLog)) || hasCheckpoint(path) {
-		state, err := openState(path, false)
-		if err == nil {
-			if _, err = state.readHeader(); err != nil {
-				state, err = nil, errors.Join(err, state.close())
-			}
-		}
-		if isCorrupt(err) && s.logHasAll() {
-			return s.replaceState(err)
-		}
-		return state, err
+	if exists(s.path(nameUnused)) && !exists(s.path(nameLog)) && !hasCheckpoint(path) {
+		s.state, err = createState(path)
+	} else if s.state, h, err = openState(path, false); isCorrupt(err) && s.logHasAll() {
+		s.state, err = s.replaceState(err)
 	}
-	return createState(path)
+	return h, err
 }
 
 // hasCheckpoint reports whether there is a state file with a checkpoint. A crash may leave a new state file that has none.
 func hasCheckpoint(path string) bool {
-	s, err := openState(path, true)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = s.close() }()
-	h, err := s.readHeader()
+	s, h, err := openState(path, true)
+	_ = s.close() // it was only read
 	return err == nil && h.Segment > 0
 }
 
@@ -278,7 +264,10 @@ func (s *Store) Append(records []Record, urgent bool) error {
 		return ErrInstalled
 	}
 	if s.cfg.Durability == Sync && !urgent && s.heldBytes < maxHeld {
-		s.hold(records)
+		s.held = append(s.held, records...)
+		for _, r := range records {
+			s.heldBytes += r.Size()
+		}
 		return nil
 	}
 	if urgent {
@@ -302,13 +291,6 @@ func (s *Store) write(records []Record) error {
 
 // maxHeld limits the bytes of records that wait in memory for the next urgent ones (see Append).
 const maxHeld = 1 << 20
-
-func (s *Store) hold(records []Record) {
-	s.held = append(s.held, records...)
-	for _, r := range records {
-		s.heldBytes += r.Size()
-	}
-}
 
 // Rotate starts a new segment of the log and returns its number. Use the number as Checkpoint.Segment when committing the state that
 // results from everything appended so far.

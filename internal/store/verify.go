@@ -59,13 +59,7 @@ func (r *Report) part(dir, name string) string {
 // state verifies the checksums of the state file. Nothing can change the file meanwhile, so it also checks the number of records.
 func (r *Report) state(path string) error {
 	found := &scrub{ctx: context.Background()}
-	s, err := openState(path, true)
-	if err != nil {
-		err = found.damage(err)
-		r.StateError = found.report.Err
-		return err
-	}
-	h, err := s.readHeader()
+	s, h, err := openState(path, true)
 	if err == nil {
 		err = found.state(s)
 	}

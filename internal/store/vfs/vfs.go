@@ -10,6 +10,8 @@ import (
 	"runtime"
 	"slices"
 	"syscall"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // FS is a file system. Names are paths as in package path/filepath. Errors wrap those of package io/fs and the system's
@@ -75,12 +77,7 @@ func (system) List(dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries = slices.DeleteFunc(entries, fs.DirEntry.IsDir)
-	names := make([]string, len(entries))
-	for i, e := range entries {
-		names[i] = e.Name()
-	}
-	return names, nil
+	return container.Map(slices.DeleteFunc(entries, fs.DirEntry.IsDir), fs.DirEntry.Name), nil
 }
 
 func (system) MkdirAll(dir string) error { return os.MkdirAll(dir, dirMode) }
