@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -128,14 +129,9 @@ func (c *Certificates) refresh(force bool) {
 	if c.config.RevocationsFile != "" {
 		c.config.Recheck()
 	}
-	if !reload {
-		return
+	if reload {
+		c.config.Log.Info("certificate reloaded", zap.Strings("files", container.Map(c.files, (*files.Watched).Path)))
 	}
-	paths := make([]string, len(c.files))
-	for i, file := range c.files {
-		paths[i] = file.Path()
-	}
-	c.config.Log.Info("certificate reloaded", zap.Strings("files", paths))
 }
 
 // read builds the TLS configuration from the files.

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
 
@@ -156,11 +157,7 @@ func machineAddresses() []string {
 		}
 	}
 	slices.SortFunc(all, netip.Addr.Compare)
-	names := make([]string, 0, most)
-	for _, addr := range all[:min(len(all), most)] {
-		names = append(names, addr.String())
-	}
-	return names
+	return container.Map(all[:min(len(all), most)], netip.Addr.String)
 }
 
 // renew issues a new certificate if the old one is due for renewal or the machine's addresses have changed, and reports whether it did.

@@ -2,9 +2,7 @@ package listener
 
 import (
 	"context"
-	"errors"
 	"net"
-	"sync"
 )
 
 // Handoff passes connections that the embedding program makes or accepts to the broker that is currently running. While no broker runs, as
@@ -60,28 +58,25 @@ func (i *Handoff) Serve(l net.Listener) error {
 
 // Listen returns a listener that accepts the offered connections until it is closed.
 func (i *Handoff) Listen() net.Listener {
-	return &handoffListener{from: i, closed: make(chan struct{})}
+	open, cancel := context.WithCancel(context.Background())
+	return &handoffListener{conns: i.conns, open: open, close: cancel}
 }
 
-type handoffListener struct {
-	from   *Handoff
-	closed chan struct{}
-	once   sync.Once
-}
+// handoffListener shares the connections of a Handoff, but is closed separately.
+type handoffListener Handoff
 
 func (l *handoffListener) Accept() (net.Conn, error) {
 	select {
-	case conn := <-l.from.conns:
+	case conn := <-l.conns:
 		return conn, nil
-	case <-l.closed:
+	case <-l.open.Done():
 		return nil, net.ErrClosed
 	}
 }
 
 func (l *handoffListener) Close() error {
-	err := errors.New("closed already")
-	l.once.Do(func() { close(l.closed); err = nil })
-	return err
+	l.close()
+	return nil
 }
 
 func (*handoffListener) Addr() net.Addr { return handoffAddr{} }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
@@ -104,7 +105,7 @@ func (l *ProxyListener) run() {
 	for {
 		conn, err := l.Listener.Accept()
 		if err != nil {
-			if !l.deliver(accepted{err: err}) {
+			if !pace.Send(l.open, l.accepted, accepted{err: err}) {
 				return
 			}
 			continue
@@ -142,7 +143,7 @@ func (l *ProxyListener) serve(conn net.Conn) {
 		l.refuse(conn, err)
 		return
 	}
-	if !interrupt() || !l.deliver(accepted{conn: client}) {
+	if !interrupt() || !pace.Send(l.open, l.accepted, accepted{conn: client}) {
 		conn.Close()
 	}
 }
@@ -151,16 +152,6 @@ func (l *ProxyListener) refuse(conn net.Conn, why error) {
 	l.refused.Add(1)
 	l.config.Refused(conn, why)
 	conn.Close()
-}
-
-// deliver passes a result to Accept, unless the listener is closed.
-func (l *ProxyListener) deliver(a accepted) bool {
-	select {
-	case l.accepted <- a:
-		return true
-	case <-l.open.Done():
-		return false
-	}
 }
 
 // readHeader reads the header and returns a connection with the client's address.

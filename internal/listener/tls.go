@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // A TLS handshake needs a permit for each step of its computation (see gatedConn). handshakeCredit is how many permits one address may get
@@ -46,23 +47,10 @@ func (h *Handshakes) Stats() HandshakeStats {
 // Write of a connection performs the handshake, within the read deadline. If the argument names is true, a connection's ClientName returns
 // the name in the client's certificate.
 func (h *Handshakes) Listen(inner net.Listener, config *tls.Config, names bool) net.Listener {
-	return &tlsListener{inner, h, config, names}
-}
-
-type tlsListener struct {
-	net.Listener
-	handshakes *Handshakes
-	config     *tls.Config
-	names      bool
-}
-
-func (l *tlsListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	below := newGatedConn(conn, l.handshakes.permits)
-	return &tlsConn{Conn: tls.Server(below, l.config), below: below, handshakes: l.handshakes, names: l.names}, nil
+	return socket.Wrap(inner, func(conn net.Conn) net.Conn {
+		below := newGatedConn(conn, h.permits)
+		return &tlsConn{Conn: tls.Server(below, config), below: below, handshakes: h, names: names}
+	})
 }
 
 type tlsConn struct {

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"go.uber.org/zap"
-	"golang.org/x/time/rate"
 
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
@@ -46,8 +45,7 @@ type Guard struct {
 	offences offences             // guarded by mu
 	bans     bans                 // guarded by mu
 	stats    Stats                // guarded by mu
-	banLines *rate.Limiter        // limits the log lines about bans
-	unlogged int                  // bans since the last one that was logged; guarded by mu
+	banLines logging.Budget       // limits the log lines about bans; guarded by mu
 }
 
 // Stats has the counters since New.
@@ -65,7 +63,7 @@ func New(config Config) *Guard {
 		config.Now = time.Now
 	}
 	return &Guard{
-		config: config, refusals: logging.Limit(config.Log), banLines: rate.NewLimiter(rate.Every(logInterval), 1),
+		config: config, refusals: logging.Limit(config.Log),
 		open: map[netip.Prefix]int{}, bans: bans{until: map[netip.Prefix]time.Time{}},
 	}
 }
@@ -99,7 +97,10 @@ func (g *Guard) Offend(from netip.Addr) bool {
 	g.offences.forget(who)
 	g.bans.add(who, now, now.Add(g.config.BanTime))
 	g.stats.Bans++
-	g.logBan(who, now)
+	if unlogged, ok := g.banLines.Spend(now, 1, logInterval); ok {
+		g.config.Log.Warn("address banned for a while", zap.Stringer("address", who),
+			zap.Duration("time", g.config.BanTime), zap.Int("not_logged_before", unlogged))
+	}
 	return true
 }
 
@@ -116,17 +117,6 @@ func (g *Guard) Banned(from netip.Addr) bool {
 
 // logInterval is the minimum time between two log lines about bans.
 const logInterval = time.Second
-
-// logBan logs at most one ban per logInterval, and counts the others. The caller holds mu.
-func (g *Guard) logBan(who netip.Prefix, now time.Time) {
-	if !g.banLines.AllowN(now, 1) {
-		g.unlogged++
-		return
-	}
-	g.config.Log.Warn("address banned for a while", zap.Stringer("address", who),
-		zap.Duration("time", g.config.BanTime), zap.Int("not_logged_before", g.unlogged))
-	g.unlogged = 0
-}
 
 // Stats returns the counters.
 func (g *Guard) Stats() Stats {

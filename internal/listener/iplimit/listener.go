@@ -17,30 +17,17 @@ func (g *Guard) Listen(inner net.Listener, watched func(net.Conn) bool) net.List
 	if g.config.MaxConnections == 0 && g.config.BanAfter == 0 {
 		return inner
 	}
-	return &listener{inner, g, watched}
-}
-
-type listener struct {
-	net.Listener
-	guard   *Guard
-	watched func(net.Conn) bool
-}
-
-func (l *listener) Accept() (net.Conn, error) {
-	for {
-		c, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
+	return socket.Wrap(inner, func(c net.Conn) net.Conn {
 		who, ok := networkOf(Address(c))
-		if !ok || l.watched != nil && !l.watched(c) {
-			return c, nil
+		if !ok || watched != nil && !watched(c) {
+			return c
 		}
-		if l.guard.enter(who) {
-			return &conn{Conn: c, leave: sync.OnceFunc(func() { l.guard.leave(who) })}, nil
+		if g.enter(who) {
+			return &conn{Conn: c, leave: sync.OnceFunc(func() { g.leave(who) })}
 		}
 		c.Close()
-	}
+		return nil
+	})
 }
 
 // enter counts a connection, if it is permitted.

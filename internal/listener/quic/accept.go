@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // acceptor is the part of quic-go's Listener that Listener.accept needs.
@@ -111,9 +113,7 @@ func (l *Listener) handOver(conn *quic.Conn) error {
 	if l.config.ClientName != nil {
 		c.name = l.config.ClientName(conn.ConnectionState().TLS)
 	}
-	select {
-	case l.accepted <- c:
-	case <-ctx.Done():
+	if !pace.Send(ctx, l.accepted, c) {
 		return ctx.Err()
 	}
 	return nil

@@ -18,10 +18,10 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
@@ -112,19 +112,13 @@ func (l *Listener) transport() *quic.Transport {
 
 // awaitConnections waits until all connections have ended, but no longer than maxLinger after ctx ends.
 func (l *Listener) awaitConnections(ctx context.Context) {
-	ended := make(chan struct{})
+	ended := pace.NewSignal()
 	go func() {
 		l.connectionGroup.Wait()
-		close(ended)
+		ended.Raise()
 	}()
-	select {
-	case <-ended:
-		return
-	case <-ctx.Done():
-	}
-	select {
-	case <-ended:
-	case <-time.After(maxLinger):
+	if !pace.Await(ctx, ended) {
+		ended.Wait(context.Background(), maxLinger)
 	}
 }
 

@@ -27,6 +27,9 @@ import (
 	"time"
 
 	"github.com/gorilla/websocket"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // protocols has the supported subprotocols, the preferred one first [MQTT-6.0.0-4].
@@ -83,7 +86,8 @@ func New(inner net.Listener, config Config) *Listener {
 	if config.Silent == nil {
 		config.Silent = func() bool { return false }
 	}
-	l := &Listener{Listener: mutedListener{inner, config.Silent}, config: config, accepted: make(chan net.Conn)}
+	muted := socket.Wrap(inner, func(conn net.Conn) net.Conn { return &mutedConn{Conn: conn, silent: config.Silent} })
+	l := &Listener{Listener: muted, config: config, accepted: make(chan net.Conn)}
 	l.open, l.end = context.WithCancel(context.Background())
 	l.upgrader = websocket.Upgrader{CheckOrigin: l.allowsOrigin, HandshakeTimeout: config.HandshakeTimeout}
 	l.server = http.Server{
@@ -165,9 +169,7 @@ func (l *Listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		return // the client has been answered
 	}
-	select {
-	case l.accepted <- conn:
-	case <-l.open.Done():
+	if !pace.Send(l.open, l.accepted, net.Conn(conn)) {
 		conn.Close()
 	}
 }

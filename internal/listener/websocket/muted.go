@@ -7,20 +7,6 @@ import (
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
-// mutedListener wraps each accepted connection in a mutedConn.
-type mutedListener struct {
-	net.Listener
-	silent func() bool
-}
-
-func (l mutedListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return &mutedConn{Conn: conn, silent: l.silent}, nil
-}
-
 // mutedConn discards all HTTP responses before the upgrade to WebSocket, including those of net/http itself, while Config.Silent returns
 // true.
 type mutedConn struct {
