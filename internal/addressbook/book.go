@@ -46,12 +46,8 @@ func (b *Book) Keys() []*ecdsa.PublicKey {
 
 // Find returns the index of the member that has the given key.
 func (b *Book) Find(key *ecdsa.PublicKey) (index int, ok bool) {
-	for i, m := range b.Members {
-		if m.Key.Equal(key) {
-			return i, true
-		}
-	}
-	return 0, false
+	index = slices.IndexFunc(b.Members, func(m Member) bool { return m.Key.Equal(key) })
+	return max(index, 0), index >= 0
 }
 
 // memberError is an error about one member. Its field names the wrong TOML key: "key", "addr" or "node".

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -17,8 +18,7 @@ import (
 )
 
 // A cluster is identified by the hash of the book that it was created with (the founding book). Its members are identified by their keys
-// and their indexes in that book. An edited book may list the same keys with other addresses and in another order; Relocate applies those
-// addresses to the founding book.
+// and their indexes in that book. An edited book may list the same keys with other addresses and in another order.
 
 // hashLabel begins the canonical encoding of a book. It changes whenever the rest of the format does.
 const hashLabel = "foxmq address book 1\n"
@@ -62,28 +62,18 @@ func Decode(b []byte) (*Book, error) {
 	return book, nil
 }
 
-// Relocate returns a copy of the founding book b in which each member has its address from the book "to". It returns a *KeysError if the
-// two books have different keys.
-func (b *Book) Relocate(to *Book) (*Book, error) {
-	moved := &Book{Members: make([]Member, len(b.Members))}
-	differ := &KeysError{}
-	for i, m := range b.Members {
-		at, ok := to.Find(m.Key)
-		if !ok {
-			differ.Missing = append(differ.Missing, m.Key)
-			continue
-		}
-		moved.Members[i] = Member{Key: m.Key, Addr: to.Members[at].Addr}
-	}
-	for _, m := range to.Members {
-		if _, ok := b.Find(m.Key); !ok {
-			differ.Added = append(differ.Added, m.Key)
-		}
-	}
+// CompareKeys returns a *KeysError if an edited book has other keys than b. Their order and addresses do not matter.
+func (b *Book) CompareKeys(edited *Book) error {
+	differ := &KeysError{Missing: slices.DeleteFunc(b.Keys(), edited.has), Added: slices.DeleteFunc(edited.Keys(), b.has)}
 	if len(differ.Missing)+len(differ.Added) > 0 {
-		return nil, differ
+		return differ
 	}
-	return moved, nil
+	return nil
+}
+
+func (b *Book) has(key *ecdsa.PublicKey) bool {
+	_, ok := b.Find(key)
+	return ok
 }
 
 // KeysError means that the members in an address book differ from the cluster's members.

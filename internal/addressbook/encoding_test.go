@@ -31,25 +31,19 @@ func TestDecodeTakesWhatEncodeWrote(t *testing.T) {
 	}
 }
 
-func TestRelocateKeepsTheNumbers(t *testing.T) {
+func TestCompareKeysIgnoresOrderAndAddresses(t *testing.T) {
 	founding, _, err := Generate([]string{"a:1", "b:1", "c:1"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	m := founding.Members
 	edited := &Book{Members: []Member{{m[2].Key, "c:2"}, {m[0].Key, "a:1"}, {m[1].Key, "b:3"}}}
-	moved, err := founding.Relocate(edited)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i, addr := range []string{"a:1", "b:3", "c:2"} {
-		if moved.Members[i].Addr != addr || !moved.Members[i].Key.Equal(m[i].Key) {
-			t.Errorf("member %d is at %s", i, moved.Members[i].Addr)
-		}
+	if err := founding.CompareKeys(edited); err != nil {
+		t.Error(err)
 	}
 }
 
-func TestRelocateNamesOtherKeys(t *testing.T) {
+func TestCompareKeysNamesOtherKeys(t *testing.T) {
 	founding, _, err := Generate([]string{"a:1", "b:1"})
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +52,7 @@ func TestRelocateNamesOtherKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = founding.Relocate(&Book{Members: []Member{founding.Members[0], other.Members[0]}})
+	err = founding.CompareKeys(&Book{Members: []Member{founding.Members[0], other.Members[0]}})
 	differ, ok := errors.AsType[*KeysError](err)
 	if !ok || len(differ.Missing) != 1 || len(differ.Added) != 1 ||
 		!differ.Missing[0].Equal(founding.Members[1].Key) || !differ.Added[0].Equal(other.Members[0].Key) {

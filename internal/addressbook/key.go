@@ -21,25 +21,19 @@ var (
 )
 
 // LoadKey reads a node's private key from a PEM file, in SEC 1 or PKCS #8 form.
-func LoadKey(path string) (*ecdsa.PrivateKey, error) {
-	data, err := files.ReadPEM(path)
-	if err != nil {
-		return nil, fmt.Errorf("read key: %w", err)
-	}
-	key, err := parseKeyPEM(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return key, nil
-}
+func LoadKey(path string) (*ecdsa.PrivateKey, error) { return loadPEM(path, "key", parseKeyPEM) }
 
 // LoadPublicKey reads a node's public key from a PEM file.
 func LoadPublicKey(path string) (*ecdsa.PublicKey, error) {
+	return loadPEM(path, "public key", parsePublicKey)
+}
+
+func loadPEM[K any](path, what string, parse func([]byte) (*K, error)) (*K, error) {
 	data, err := files.ReadPEM(path)
 	if err != nil {
-		return nil, fmt.Errorf("read public key: %w", err)
+		return nil, fmt.Errorf("read %s: %w", what, err)
 	}
-	key, err := parsePublicKey(string(data))
+	key, err := parse(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -88,8 +82,8 @@ func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), nil
 }
 
-func parsePublicKey(text string) (*ecdsa.PublicKey, error) {
-	block, _ := pem.Decode([]byte(text))
+func parsePublicKey(text []byte) (*ecdsa.PublicKey, error) {
+	block, _ := pem.Decode(text)
 	if block == nil || block.Type != "PUBLIC KEY" {
 		return nil, errNoPubPEM
 	}

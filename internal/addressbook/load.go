@@ -40,7 +40,7 @@ func Parse(path string, data []byte) (*Book, error) {
 	b := &Book{Members: make([]Member, len(f.Addresses))}
 	var errs []error
 	for i, a := range f.Addresses {
-		key, err := parsePublicKey(a.Key)
+		key, err := parsePublicKey([]byte(a.Key))
 		if err != nil {
 			err = &memberError{i, "key", err}
 		} else {

@@ -40,9 +40,8 @@ func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 		_ = conn.CloseWithError(codeRefused, "unknown key")
 		return
 	}
-	l, err := p.answerHello(ctx, conn)
+	err := p.answerHello(ctx, conn)
 	if err == nil {
-		p.offer(l)
 		return
 	}
 	p.log().Debug("incoming connection not used", zap.Stringer("remote_addr", conn.RemoteAddr()), zap.Error(err))
@@ -55,30 +54,27 @@ func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 	_ = conn.CloseWithError(p.closeReason(err))
 }
 
-// answerHello reads the peer's hello and sends this node's, on a connection that the peer opened.
-func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) (*link, error) {
+// answerHello reads the peer's hello and sends this node's, on a connection that the peer opened, and offers the resulting link.
+func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, p.t.cfg.HandshakeTimeout)
 	defer cancel()
 	stream, err := conn.AcceptStream(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("accept stream: %w", err)
+		return fmt.Errorf("accept stream: %w", err)
 	}
 	p.t.setHelloDeadline(stream)
 	theirs, err := readHello(stream)
 	if err != nil {
-		return nil, fmt.Errorf("read hello: %w", err)
+		return fmt.Errorf("read hello: %w", err)
 	}
-	if err = writeHello(stream, p.t.hello(theirs.generation)); err != nil {
-		return nil, fmt.Errorf("send hello: %w", err)
+	if err = writeHello(stream, p.t.hello(theirs.Generation)); err != nil {
+		return fmt.Errorf("send hello: %w", err)
 	}
 	if err = p.check(theirs, conn); err != nil {
-		return nil, err
+		return err
 	}
-	_ = stream.SetDeadline(time.Time{})
-	return &link{
-		conn: conn, stream: stream, since: time.Now(), protocol: protocolOf(conn),
-		instance: theirs.instance, generation: theirs.generation, dialler: p.rank,
-	}, nil
+	p.offer(&link{conn: conn, stream: stream, instance: theirs.Instance, generation: theirs.Generation, dialler: p.rank})
+	return nil
 }
 
 // linger waits until the peer closes the connection, but no longer than Config.HandshakeTimeout.

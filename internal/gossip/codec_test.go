@@ -77,7 +77,7 @@ func TestClaimedLengthTakesLittleMemory(t *testing.T) {
 }
 
 func TestHelloIsReadBack(t *testing.T) {
-	h := hello{version: Version, member: 258, book: [32]byte{1, 31: 2}, instance: 1 << 63, generation: 3}
+	h := hello{Version: Version, Member: 258, Book: [32]byte{1, 31: 2}, Instance: 1 << 63, Generation: 3}
 	var b bytes.Buffer
 	if err := writeHello(&b, &h); err != nil {
 		t.Fatal(err)
@@ -91,8 +91,8 @@ func TestHelloIsReadBack(t *testing.T) {
 // The examples of docs/internals/wire.md.
 func TestWireIsAsDocumented(t *testing.T) {
 	h := &hello{
-		version: 2, member: 2, book: [32]byte(bytes.Repeat([]byte{0xaa}, 32)),
-		instance: 0x5f1c_0000_0000_0007, generation: 1,
+		Version: 2, Member: 2, Book: [32]byte(bytes.Repeat([]byte{0xaa}, 32)),
+		Instance: 0x5f1c_0000_0000_0007, Generation: 1,
 	}
 	var got bytes.Buffer
 	if err := writeHello(&got, h); err != nil {
@@ -111,7 +111,7 @@ func TestWireIsAsDocumented(t *testing.T) {
 
 func TestHelloOfAnotherVersionTellsItsVersion(t *testing.T) {
 	got, err := decodeHello([]byte{Version + 1, 1, 2, 3})
-	if err != nil || got != (hello{version: Version + 1}) {
+	if err != nil || got != (hello{Version: Version + 1}) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 }
@@ -119,10 +119,10 @@ func TestHelloOfAnotherVersionTellsItsVersion(t *testing.T) {
 func FuzzHello(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{Version})
-	f.Add((&hello{version: Version, generation: math.MaxUint64}).append(nil))
+	f.Add((&hello{Version: Version, Generation: math.MaxUint64}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		h, err := decodeHello(b)
-		if err != nil || h.version != Version {
+		if err != nil || h.Version != Version {
 			return
 		}
 		if again := h.append(nil); !bytes.Equal(again, b) {
@@ -133,7 +133,7 @@ func FuzzHello(f *testing.F) {
 
 // FuzzStream decodes any bytes as the data of a connection: a hello, then messages.
 func FuzzStream(f *testing.F) {
-	h := &hello{version: Version}
+	h := &hello{Version: Version}
 	m := &event.Message{Boot: true, Want: []event.ID{{1}}, Tips: []event.Tip{{Creator: 1, Seq: 2, ID: event.ID{3}}}}
 	f.Add(append(frameOf(h.append(nil)), frameOf(m.Append(nil))...))
 	votes := &event.Message{Votes: []event.Vote{{Creator: 1, Round: math.MaxUint64}}}

@@ -13,6 +13,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -89,26 +90,21 @@ func (p *peer) connect(ctx context.Context) error {
 	if p.latestLink() != nil { // the peer's own connection came first, and the peer does not know of this one yet
 		return conn.CloseWithError(codeReplaced, "another connection is in use")
 	}
-	l, err := p.sendHello(conn)
-	if err != nil {
-		return err
-	}
-	p.offer(l)
-	return nil
+	return p.sendHello(conn)
 }
 
-// sendHello exchanges hellos on a connection that this node opened.
-func (p *peer) sendHello(conn *quic.Conn) (*link, error) {
+// sendHello exchanges hellos on a connection that this node opened, and offers the resulting link.
+func (p *peer) sendHello(conn *quic.Conn) error {
 	stream, err := conn.OpenStream()
 	if err != nil {
 		_ = conn.CloseWithError(codeUnresponsive, "no stream")
-		return nil, fmt.Errorf("open stream: %w", err)
+		return fmt.Errorf("open stream: %w", err)
 	}
 	p.t.setHelloDeadline(stream)
 	mine := p.t.hello(p.nextGeneration())
 	if err = writeHello(stream, mine); err != nil {
 		_ = conn.CloseWithError(codeUnresponsive, "the hello could not be sent")
-		return nil, fmt.Errorf("send hello: %w", err)
+		return fmt.Errorf("send hello: %w", err)
 	}
 	theirs, err := readHello(stream)
 	if err == nil {
@@ -119,13 +115,10 @@ func (p *peer) sendHello(conn *quic.Conn) (*link, error) {
 	}
 	if err != nil {
 		_ = conn.CloseWithError(p.closeReason(err))
-		return nil, fmt.Errorf("read hello: %w", err)
+		return fmt.Errorf("read hello: %w", err)
 	}
-	_ = stream.SetDeadline(time.Time{})
-	return &link{
-		conn: conn, stream: stream, since: time.Now(), protocol: protocolOf(conn),
-		instance: theirs.instance, generation: mine.generation,
-	}, nil
+	p.offer(&link{conn: conn, stream: stream, instance: theirs.Instance, generation: mine.Generation})
+	return nil
 }
 
 // noCommonProtocol is the error code from a listening node that supports none of the offered protocols (ALPN names). It is the TLS alert
@@ -174,11 +167,7 @@ func resolve(ctx context.Context, addr string, local net.Addr) ([]netip.AddrPort
 	if len(ips) == 0 { // happens for .onion names, for which Go asks no DNS server
 		return nil, fmt.Errorf("%s has no address", host)
 	}
-	all := make([]netip.AddrPort, len(ips))
-	for i, ip := range ips {
-		all[i] = netip.AddrPortFrom(ip.Unmap(), uint16(port))
-	}
-	return all, nil
+	return container.Map(ips, func(ip netip.Addr) netip.AddrPort { return netip.AddrPortFrom(ip.Unmap(), uint16(port)) }), nil
 }
 
 // family returns the network for looking up names, for a socket bound to the local address.

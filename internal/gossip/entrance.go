@@ -49,13 +49,13 @@ type capacity struct {
 	rate  *rate.Limiter
 }
 
-// enter counts a new connection, and reports false if the limits do not allow it.
-func (r *capacity) enter(now time.Time, most int) bool {
+// enter counts a new connection and returns r, or nil if the limits do not allow it.
+func (r *capacity) enter(now time.Time, most int) *capacity {
 	if r.taken >= most || !r.rate.AllowN(now, 1) {
-		return false
+		return nil
 	}
 	r.taken++
-	return true
+	return r
 }
 
 func (e *entrance) init() {
@@ -84,20 +84,14 @@ func (e *entrance) crowded(now time.Time) bool {
 func (e *entrance) enter(now time.Time) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.general.enter(now, e.most) {
-		return nil
-	}
-	return &e.general
+	return e.general.enter(now, e.most)
 }
 
 // enterReserve counts a new connection in a member's reserve and returns that reserve, or nil if it is used up.
 func (e *entrance) enterReserve(now time.Time, member int) *capacity {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if r := &e.reserves[member]; r.enter(now, reservedOpen) {
-		return r
-	}
-	return nil
+	return e.reserves[member].enter(now, reservedOpen)
 }
 
 // leave counts a connection as closed.

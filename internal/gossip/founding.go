@@ -109,15 +109,11 @@ func (p *peer) serveFoundingBook(conn *quic.Conn) {
 func (p *peer) askFoundingBook(conn *quic.Conn, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
 	ctx, cancel := context.WithTimeout(conn.Context(), p.t.cfg.HandshakeTimeout)
 	defer cancel()
-	stream, err := conn.OpenStreamSync(ctx)
+	a, err := sendRequest(ctx, conn, []byte(foundingRequest))
 	if err != nil {
-		return nil, false, fmt.Errorf("open request stream: %w", err)
-	}
-	a := newAnswer(ctx, stream)
-	defer func() { _ = a.Close() }()
-	if err = a.ask([]byte(foundingRequest)); err != nil {
 		return nil, false, err
 	}
+	defer a.Close()
 	b, err := io.ReadAll(io.LimitReader(a, maxFounding+1))
 	if err != nil {
 		return nil, false, err
@@ -139,7 +135,7 @@ func decodeFounding(b []byte, hash [sha256.Size]byte) (book *addressbook.Book, h
 // belongs to.
 func (p *peer) recordFoundingBook(book *addressbook.Book, holds bool) {
 	t := p.t
-	if _, err := book.Relocate(t.cfg.Cluster); err != nil {
+	if err := book.CompareKeys(t.cfg.Cluster); err != nil {
 		p.notices.founding.warn(p.log(), "peer's cluster has other members than this node's address book", zap.Error(err))
 		return
 	}

@@ -287,8 +287,8 @@ func TestAnOldProgramIsNotAsked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream := say(t, conn, greeting(s.node, func(h *hello) { h.book[0]++ }))
-	if theirs, err := readHello(stream); err != nil || theirs.book != s.book {
+	stream := say(t, conn, greeting(s.node, func(h *hello) { h.Book[0]++ }))
+	if theirs, err := readHello(stream); err != nil || theirs.Book != s.book {
 		t.Fatalf("answered with %+v, %v", theirs, err)
 	}
 	if got := fields(s.awaitLog(t, "peer has another address book")); got["hint"] == nil {
@@ -312,7 +312,7 @@ func TestNonsenseAboutTheFoundingBookIsPunished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	say(t, conn, greeting(s.node, func(h *hello) { h.book = founding.Hash() }))
+	say(t, conn, greeting(s.node, func(h *hello) { h.Book = founding.Hash() }))
 	stream, err := conn.AcceptStream(t.Context())
 	if err != nil {
 		t.Fatal(err)

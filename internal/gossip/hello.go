@@ -20,49 +20,42 @@ const Version = 2
 const helloSize = 1 + 2 + 32 + 8 + 8
 
 // hello is the first frame that each side sends on a connection. The dialler sends first; the answer repeats the dialler's generation.
+// Its encoding is its fields in this order.
 type hello struct {
-	version    byte
-	member     uint16   // sender's number in the cluster's first address book, or the constant newcomer if the sender joined later
-	book       [32]byte // hash of that address book
-	instance   uint64   // random ID of the sender's process
-	generation uint64   // counter that the dialler raises for each new connection with this peer
+	Version    byte
+	Member     uint16   // sender's number in the cluster's first address book, or the constant newcomer if the sender joined later
+	Book       [32]byte // hash of that address book
+	Instance   uint64   // random ID of the sender's process
+	Generation uint64   // counter that the dialler raises for each new connection with this peer
 }
 
 func (h *hello) append(dst []byte) []byte {
-	dst = append(dst, h.version)
-	dst = binary.BigEndian.AppendUint16(dst, h.member)
-	dst = append(dst, h.book[:]...)
-	dst = binary.BigEndian.AppendUint64(dst, h.instance)
-	return binary.BigEndian.AppendUint64(dst, h.generation)
+	dst, _ = binary.Append(dst, binary.BigEndian, h) // fails only for types without a fixed size
+	return dst
 }
 
 // decodeHello decodes a hello. If the version differs, only the version is set. Errors wrap errHello.
-func decodeHello(b []byte) (hello, error) {
+func decodeHello(b []byte) (h hello, err error) {
 	switch {
 	case len(b) == 0:
 		return hello{}, fmt.Errorf("%w: empty hello", errHello)
 	case b[0] != Version:
-		return hello{version: b[0]}, nil
+		return hello{Version: b[0]}, nil
 	case len(b) != helloSize:
 		return hello{}, fmt.Errorf("%w: hello of %d bytes", errHello, len(b))
 	}
-	return hello{
-		version:    b[0],
-		member:     binary.BigEndian.Uint16(b[1:]),
-		book:       [32]byte(b[3:]),
-		instance:   binary.BigEndian.Uint64(b[35:]),
-		generation: binary.BigEndian.Uint64(b[43:]),
-	}, nil
+	_, err = binary.Decode(b, binary.BigEndian, &h)
+	return h, err
 }
 
 // errHello is wrapped by errors about a malformed hello.
 var errHello = errors.New("malformed hello")
 
-// hello returns this node's hello for a connection with the given hello.generation.
+// hello returns this node's hello for a connection with the given hello.Generation.
 func (t *Transport) hello(generation uint64) *hello {
 	return &hello{
-		version: Version, member: uint16(t.founder(&t.cfg.Key.PublicKey)), book: t.book,
-		instance: t.instance, generation: generation,
+		Version: Version, Member: uint16(t.founder(&t.cfg.Key.PublicKey)), Book: t.book,
+		Instance: t.instance, Generation: generation,
 	}
 }
 
@@ -70,14 +63,14 @@ func (t *Transport) hello(generation uint64) *hello {
 func (p *peer) check(theirs hello, conn *quic.Conn) error {
 	remote := conn.RemoteAddr()
 	switch {
-	case theirs.version != Version:
+	case theirs.Version != Version:
 		p.notices.differs.warn(p.log(), "peer speaks another version", zap.Stringer("remote_addr", remote),
-			zap.Int("version", Version), zap.Uint8("peer_version", theirs.version))
-		return fmt.Errorf("%w: version %d", errRefused, theirs.version)
-	case theirs.book != p.t.book:
-		return p.refuseBook(theirs.book, conn)
-	case int(theirs.member) != p.t.founder(p.key):
-		return fmt.Errorf("%w: claims to be member %d", errHello, theirs.member)
+			zap.Int("version", Version), zap.Uint8("peer_version", theirs.Version))
+		return fmt.Errorf("%w: version %d", errRefused, theirs.Version)
+	case theirs.Book != p.t.book:
+		return p.refuseBook(theirs.Book, conn)
+	case int(theirs.Member) != p.t.founder(p.key):
+		return fmt.Errorf("%w: claims to be member %d", errHello, theirs.Member)
 	}
 	return nil
 }

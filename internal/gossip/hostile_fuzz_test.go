@@ -67,7 +67,7 @@ func FuzzPeer(f *testing.F) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			first := say(t, conn, append(greeting(n, func(h *hello) { h.instance = instance }), messages...))
+			first := say(t, conn, append(greeting(n, func(h *hello) { h.Instance = instance }), messages...))
 			if _, err := readHello(first); err == nil {
 				ask(t, conn, request)
 			}

@@ -82,7 +82,7 @@ func say(t testing.TB, conn *quic.Conn, b []byte) *quic.Stream {
 
 // greeting returns the framed hello of member 1, modified by change.
 func greeting(n *node, change func(*hello)) []byte {
-	h := &hello{version: Version, member: 1, book: n.book, instance: 1, generation: 1}
+	h := &hello{Version: Version, Member: 1, Book: n.book, Instance: 1, Generation: 1}
 	change(h)
 	return endFrame(h.append(beginFrame(nil)))
 }
@@ -110,7 +110,7 @@ func TestBadHelloEndsTheConnection(t *testing.T) {
 		log   string
 	}{
 		"of another member": {
-			func(n *node) []byte { return greeting(n, func(h *hello) { h.member = 0 }) },
+			func(n *node) []byte { return greeting(n, func(h *hello) { h.Member = 0 }) },
 			codeMalformed, "malformed message from peer",
 		},
 		"of another version": {
@@ -189,7 +189,7 @@ func TestPeerThatComesAgainAndAgainIsKeptAway(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stream := say(t, conn, greeting(n, func(h *hello) { h.instance = uint64(i) }))
+		stream := say(t, conn, greeting(n, func(h *hello) { h.Instance = uint64(i) }))
 		_, err = readHello(stream)
 		if n.peers()[1].blockedFor() > 0 {
 			if err = endOf(t, conn); !closedWith(err, codePenalty) {
@@ -214,7 +214,7 @@ func TestNewInstanceReplacesAConnectionThatStillLives(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	say(t, conn, greeting(n, func(h *hello) { h.generation = 9 }))
+	say(t, conn, greeting(n, func(h *hello) { h.Generation = 9 }))
 	n.awaitConnected(t, 1)
 
 	again, err := intrude(t, members[0].addr, members[1].key)
@@ -222,7 +222,7 @@ func TestNewInstanceReplacesAConnectionThatStillLives(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := (&event.Message{}).Append(beginFrame(nil))
-	say(t, again, append(greeting(n, func(h *hello) { h.instance = 2 }), endFrame(m)...))
+	say(t, again, append(greeting(n, func(h *hello) { h.Instance = 2 }), endFrame(m)...))
 	n.awaitDisconnected(t, 1)
 	n.awaitConnected(t, 1)
 	n.awaitMessage(t, 1)
@@ -237,8 +237,8 @@ func TestOnlyStreamsForMessagesAndRequestsAreAllowed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream := say(t, conn, greeting(n, func(h *hello) { h.generation = 7 }))
-	if answer, err := readHello(stream); err != nil || answer.book != n.book || answer.generation != 7 {
+	stream := say(t, conn, greeting(n, func(h *hello) { h.Generation = 7 }))
+	if answer, err := readHello(stream); err != nil || answer.Book != n.book || answer.Generation != 7 {
 		t.Fatalf("answered with %+v, %v", answer, err)
 	}
 	for range peerRequests {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/cores"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Buffer sizes of one link (an established connection to a peer), in bytes.
@@ -134,7 +135,8 @@ func (p *peer) closeAfter(l *link, err error) ending {
 		l.close(codeMalformed, "malformed message")
 		return endedBlamed
 	case errors.As(err, &breach):
-		p.punishBreach(err)
+		p.breaches.Add(1)
+		p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", p.block()))
 		l.close(codeMisbehaved, "misbehaviour")
 		return endedBlamed
 	case closedAsMalformed(err):
@@ -154,22 +156,11 @@ func (p *peer) punishMalformed(err error) {
 	p.notices.malformed.warn(p.log(), "malformed message from peer", zap.Error(err), zap.Duration("penalty", p.block()))
 }
 
-// punishBreach counts and logs a well-formed message that no correct peer sends, and blocks the peer for a while.
-func (p *peer) punishBreach(err error) {
-	p.breaches.Add(1)
-	p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", p.block()))
-}
-
 // send writes queued messages until the link ends.
 func (p *peer) send(l *link, q *queue) {
 	var pending []*outgoing
 	var buffer []byte
-	for {
-		select {
-		case <-l.conn.Context().Done():
-			return
-		case <-q.ready:
-		}
+	for pace.Await(l.conn.Context(), q.ready) {
 		pending = q.take(pending[:0], batchSize)
 		for len(pending) > 0 {
 			if err := p.write(l, pending, &buffer); err != nil {

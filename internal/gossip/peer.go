@@ -37,7 +37,7 @@ type peer struct {
 	mu           sync.Mutex
 	link         *link         // the established connection that is in use, or about to be; guarded by mu
 	queue        *queue        // messages to send on the link in use, or nil; guarded by mu
-	generation   uint64        // the highest connection counter (hello.generation) of any link; guarded by mu
+	generation   uint64        // the highest connection counter (hello.Generation) of any link; guarded by mu
 	arrivals     *rate.Limiter // limits new links; guarded by mu
 	asks         pace.Meter    // limits requests; unlike a Limiter, it can refund one; guarded by mu
 	questions    *rate.Limiter // limits how often the peer is asked for the founding book; guarded by mu
@@ -88,6 +88,8 @@ func newPeer(t *Transport, m membership.Member) *peer {
 
 // offer makes a new link the peer's current one if it takes precedence over the old one, and closes it otherwise.
 func (p *peer) offer(l *link) {
+	_ = l.stream.SetDeadline(time.Time{}) // the deadline was for the hellos
+	l.since, l.protocol = time.Now(), protocolOf(l.conn)
 	old, no := p.adopt(l)
 	if no == crowding {
 		p.crowdings.Add(1)
@@ -161,7 +163,7 @@ func (p *peer) sinceChange() time.Duration {
 	return time.Since(p.changed)
 }
 
-// nextGeneration returns the connection counter (hello.generation) for a connection that this node opens.
+// nextGeneration returns the connection counter (hello.Generation) for a connection that this node opens.
 func (p *peer) nextGeneration() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -208,13 +210,8 @@ func (p *peer) stop() {
 
 // serve exchanges messages on each link that offer accepts, one after another, until the context ends.
 func (p *peer) serve(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-p.wake:
-			p.useLink()
-		}
+	for pace.Await(ctx, p.wake) {
+		p.useLink()
 	}
 }
 

@@ -35,22 +35,18 @@ func (t *Transport) offered() []string {
 func (t *Transport) Raise() {
 	t.raised.Store(true)
 	for _, p := range t.peers() {
-		if p != nil {
-			p.closeIfTooOld()
+		if p == nil {
+			continue
+		}
+		if l := p.latestLink(); l != nil && t.isTooOld(l) {
+			p.notices.differs.warn(p.log(), tooOld, zap.Stringer("remote_addr", l.conn.RemoteAddr()))
+			l.close(outdated.code, outdated.reason)
 		}
 	}
 }
 
 // outdated is the refusal for a peer whose release does not support the cluster's machine level.
 var outdated = &refusal{codeRefused, "the cluster needs a newer program"}
-
-// closeIfTooOld ends the peer's connection if the peer's release does not support the cluster's machine level.
-func (p *peer) closeIfTooOld() {
-	if l := p.latestLink(); l != nil && p.t.isTooOld(l) {
-		p.notices.differs.warn(p.log(), tooOld, zap.Stringer("remote_addr", l.conn.RemoteAddr()))
-		l.close(outdated.code, outdated.reason)
-	}
-}
 
 // isTooOld reports whether the release at the other end of l does not support the cluster's machine level.
 func (t *Transport) isTooOld(l *link) bool { return t.raised.Load() && l.protocol < 3 }

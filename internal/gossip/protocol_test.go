@@ -80,7 +80,7 @@ func enterAs(t *testing.T, n *node, members []member, instance uint64, protocols
 	if err != nil {
 		t.Fatal(err)
 	}
-	say(t, conn, greeting(n, func(h *hello) { h.instance = instance }))
+	say(t, conn, greeting(n, func(h *hello) { h.Instance = instance }))
 	n.awaitConnected(t, 1)
 	return conn
 }
@@ -130,10 +130,10 @@ func TestAnOldProgramIsDialledUntilTheRise(t *testing.T) {
 		t.Fatal(err)
 	}
 	theirs, err := readHello(stream)
-	if err != nil || theirs.version != 2 || theirs.book != n.cfg.Book.Hash() {
+	if err != nil || theirs.Version != 2 || theirs.Book != n.cfg.Book.Hash() {
 		t.Fatalf("says hello with %+v, %v", theirs, err)
 	}
-	if _, err = stream.Write(greeting(n, func(h *hello) { h.generation = theirs.generation })); err != nil {
+	if _, err = stream.Write(greeting(n, func(h *hello) { h.Generation = theirs.Generation })); err != nil {
 		t.Fatal(err)
 	}
 	n.awaitConnected(t, 1)

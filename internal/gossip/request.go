@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,18 +63,25 @@ func (v *View) Request(ctx context.Context, peer int, request []byte) (io.ReadCl
 	if l == nil {
 		return nil, ErrNotConnected
 	}
-	stream, err := l.conn.OpenStreamSync(ctx)
+	a, err := sendRequest(ctx, l.conn, request)
+	if errors.Is(err, errAnswer) {
+		p.punishMalformed(err)
+		l.close(codeMalformed, "malformed answer")
+	}
+	return a, err
+}
+
+// sendRequest sends a request on a new stream, and returns the answer, which is cut off when the context ends.
+func sendRequest(ctx context.Context, conn *quic.Conn, request []byte) (io.ReadCloser, error) {
+	stream, err := conn.OpenStreamSync(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("open request stream: %w", err)
 	}
-	a := newAnswer(ctx, stream)
+	a := &answer{stream: stream, ended: ctx.Err}
+	a.detach = context.AfterFunc(ctx, a.cancel)
 	if err = a.ask(request); err != nil {
 		a.detach()
 		a.cancel()
-		if errors.Is(err, errAnswer) {
-			p.punishMalformed(err)
-			l.close(codeMalformed, "malformed answer")
-		}
 		return nil, err
 	}
 	return a, nil
@@ -84,13 +92,6 @@ type answer struct {
 	stream *quic.Stream
 	ended  func() error // returns the error of the requester's context
 	detach func() bool  // stops watching that context
-}
-
-// newAnswer returns a stream's answer, which is cut off when the context ends.
-func newAnswer(ctx context.Context, stream *quic.Stream) *answer {
-	a := &answer{stream: stream, ended: ctx.Err}
-	a.detach = context.AfterFunc(ctx, a.cancel)
-	return a
 }
 
 // ask sends the request and reads the first byte of the answer, which says whether the peer answers or refuses.
@@ -161,8 +162,5 @@ func (a *answer) cancel() {
 
 // reason returns a stream's error, or the context's if that is why the stream was reset.
 func (a *answer) reason(operation string, err error) error {
-	if ended := a.ended(); ended != nil {
-		err = ended
-	}
-	return fmt.Errorf("%s: %w", operation, err)
+	return fmt.Errorf("%s: %w", operation, cmp.Or(a.ended(), err))
 }

@@ -46,12 +46,7 @@ func (p *peer) serveRequests(l *link) {
 	defer requests.Wait()
 	// QUIC may admit a new stream before the handler of the last one has returned, so the channel running enforces peerRequests.
 	running := make(chan struct{}, peerRequests)
-	for {
-		select {
-		case running <- struct{}{}:
-		case <-l.conn.Context().Done():
-			return
-		}
+	for pace.Send(l.conn.Context(), running, struct{}{}) {
 		stream, err := l.conn.AcceptStream(l.conn.Context())
 		if err != nil {
 			return
@@ -67,8 +62,7 @@ func (p *peer) serveRequests(l *link) {
 
 // mayAsk waits until the rate limit allows another request from the peer. It returns false if the connection ends first.
 func (p *peer) mayAsk(conn *quic.Conn) bool {
-	delayed := false
-	for {
+	for first := true; ; first = false {
 		p.mu.Lock()
 		now := int64(time.Since(p.t.created))
 		ok := p.asks.Debt(now) <= (requestBurst-1)*requestEvery
@@ -79,8 +73,7 @@ func (p *peer) mayAsk(conn *quic.Conn) bool {
 		if ok {
 			return true
 		}
-		if !delayed {
-			delayed = true
+		if first {
 			p.requestsDelayed.Add(1)
 		}
 		if !pace.Sleep(conn.Context(), requestEvery) {
@@ -160,10 +153,8 @@ func (p *peer) serveRequest(request []byte, r *reply) error {
 // takeServeToken takes a token for serving a request. It returns the channel to release the token from, or nil if none is free.
 func (p *peer) takeServeToken() chan struct{} {
 	for _, tokens := range []chan struct{}{p.serving, p.t.serving} {
-		select {
-		case tokens <- struct{}{}:
+		if pace.TrySend(tokens, struct{}{}) {
 			return tokens
-		default:
 		}
 	}
 	return nil

@@ -41,6 +41,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/platform"
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
@@ -163,12 +164,7 @@ func (t *Transport) start(ctx context.Context, listener *quic.Listener) {
 }
 
 // fail ends Run with the error, unless another one already has.
-func (t *Transport) fail(err error) {
-	select {
-	case t.failed <- err:
-	default:
-	}
-}
+func (t *Transport) fail(err error) { pace.TrySend(t.failed, err) }
 
 // stop closes all connections and waits for every goroutine.
 func (t *Transport) stop(listener *quic.Listener) {

@@ -47,7 +47,7 @@ type Identity struct {
 }
 
 // Load determines the identity from the address book, the key and the data directory, and changes no existing file. An
-// error of type *Refusal means that these do not belong together.
+// error with a hint means that these do not belong together.
 func Load(cfg *Config) (*Identity, error) {
 	path := cfg.file(config.AddressBookFile)
 	id := &Identity{file: files.Watch(path), watcher: files.NewWatcher(), KeyDir: cfg.Dir}

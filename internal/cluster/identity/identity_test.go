@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 func TestKeyIsThatOfTheSettings(t *testing.T) {
@@ -40,8 +41,8 @@ func TestKeyIsThatOfTheSettings(t *testing.T) {
 			t.Errorf("%s: %+v, %v", what, id, err)
 		}
 	}
-	if refusal := (&node{t, Config{Dir: all}}).refused("several keys"); !strings.Contains(refusal.Hint(), "--secret-key-file") {
-		t.Errorf("it says %v; %s", refusal, refusal.Hint())
+	if refusal := (&node{t, Config{Dir: all}}).refused("several keys"); !strings.Contains(hint.Of(refusal), "--secret-key-file") {
+		t.Errorf("it says %v; %s", refusal, hint.Of(refusal))
 	}
 }
 
@@ -87,8 +88,8 @@ func TestEarlierReleasesWroteNoIdentity(t *testing.T) {
 	n.remove(filepath.Join(n.cfg.Dir, "data", "1", store.IdentityFile))
 	for _, order := range [][]int{{0, 1}, {1, 0}} { // the node's directory, and another one that would be new
 		n.give(founding.moved(order...), founding.keys[1])
-		if refusal := n.refused("an edited book"); !strings.Contains(refusal.Hint(), "the address book that it had before") {
-			t.Errorf("it says %v; %s", refusal, refusal.Hint())
+		if refusal := n.refused("an edited book"); !strings.Contains(hint.Of(refusal), "the address book that it had before") {
+			t.Errorf("it says %v; %s", refusal, hint.Of(refusal))
 		}
 	}
 	n.give(founding, founding.keys[1])

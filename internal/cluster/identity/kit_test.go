@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // cluster is a book with all of its keys.
@@ -131,18 +132,17 @@ func (n *node) work(events int) *Identity {
 }
 
 // refused checks that the node refuses to start, and changes nothing.
-func (n *node) refused(what string) *Refusal {
+func (n *node) refused(what string) error {
 	n.t.Helper()
 	before := filesIn(n.t, n.cfg.Dir)
 	_, err := Load(&n.cfg)
-	refusal, ok := errors.AsType[*Refusal](err)
-	if !ok {
+	if hint.Of(err) == "" {
 		n.t.Fatalf("%s: it says %v", what, err)
 	}
 	if after := filesIn(n.t, n.cfg.Dir); !maps.Equal(before, after) {
 		n.t.Errorf("%s: there were %v and are %v", what, slices.Sorted(maps.Keys(before)), slices.Sorted(maps.Keys(after)))
 	}
-	return refusal
+	return err
 }
 
 // files returns all files of a directory with what they hold.

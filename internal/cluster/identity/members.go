@@ -61,7 +61,7 @@ func (c chain) fits(founding, book *addressbook.Book) error {
 	}
 	var err error
 	for _, l := range c {
-		if _, err = BookOf(founding, l).Relocate(book); err == nil {
+		if err = BookOf(founding, l).CompareKeys(book); err == nil {
 			break
 		}
 	}

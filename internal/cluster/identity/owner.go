@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
 // owner identifies the cluster and the member that a data directory belongs to, as far as its contents show.
@@ -34,17 +35,16 @@ func ownerOf(dir string, present *addressbook.Book) (owner, error) {
 	if err != nil {
 		return owner{}, err
 	}
-	c := contents{sample, epochsOf(dir)}
-	noted := readNote(dir)
+	links, noted := epochsOf(dir).Links, readNote(dir)
 	alone, _ := addressbook.Load(aloneFile(dir, config.AddressBookFile)) // nil if there is none
 	switch {
 	case sample.Record == nil && sample.Base == nil:
 		return owner{node: unknown, empty: true, alone: alone != nil && noted == nil}, nil
-	case noted != nil && c.signedFor(noted.founding):
+	case noted != nil && signedFor(noted.founding, &sample, links):
 		return owner{founding: noted.founding, node: noted.node}, nil
-	case present != nil && c.signedFor(present.Origin()):
+	case present != nil && signedFor(present.Origin(), &sample, links):
 		return owner{founding: present.Origin(), node: unknown}, nil
-	case alone != nil && c.signedFor(alone):
+	case alone != nil && signedFor(alone, &sample, links):
 		return owner{founding: alone, alone: true}, nil
 	case noted != nil && unsigned(&sample):
 		return owner{founding: noted.founding, node: noted.node}, nil
@@ -54,7 +54,7 @@ func ownerOf(dir string, present *addressbook.Book) (owner, error) {
 	return owner{node: unknown}, nil
 }
 
-// belongs returns a Refusal if the directory's data and the current address book belong to different clusters.
+// belongs returns a refusal if the directory's data and the current address book belong to different clusters.
 func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
 	switch {
 	case o.alone:
@@ -69,12 +69,6 @@ func (o *owner) belongs(dir, path string, present *addressbook.Book) error {
 	return otherKeys(dir, path, o.chain.last(), o.chain.fits(o.founding, present))
 }
 
-// contents holds the parts of a data directory from which its cluster can be identified.
-type contents struct {
-	sample store.Sample
-	epochs epoch.Notes
-}
-
 // epochsOf returns a data directory's notes about epochs. If they are unreadable it returns empty notes, and the node reports the error
 // later, when it starts.
 func epochsOf(dir string) epoch.Notes {
@@ -85,12 +79,12 @@ func epochsOf(dir string) epoch.Notes {
 
 // signedFor reports whether the directory belongs to the cluster that first started with the given address book. It does if that cluster's
 // members have signed an event in the directory, or have signed the state with which a later epoch began.
-func (c *contents) signedFor(founding *addressbook.Book) bool {
-	if len(c.epochs.Links) > 0 {
-		_, err := (&epoch.Notes{}).Follow(c.epochs.Links, founding.Keys(), founding.Domain())
+func signedFor(founding *addressbook.Book, sample *store.Sample, links []epoch.Link) bool {
+	if len(links) > 0 {
+		_, err := (&epoch.Notes{}).Follow(links, founding.Keys(), founding.Domain())
 		return err == nil
 	}
-	return signedByMember(firstEvent(&c.sample, founding.Domain()), founding.Keys())
+	return signedByMember(firstEvent(sample, founding.Domain()), founding.Keys())
 }
 
 func signedByMember(e *event.Event, keys []*ecdsa.PublicKey) bool {
@@ -140,22 +134,12 @@ func (id *Identity) First(record []byte) bool {
 	return signedByMember(e, id.Founding.Keys()) && e.BirthRound == 1 && len(e.Parents) == 0
 }
 
-// Refusal explains why a node does not start with the given files. The files have not been changed.
-type Refusal struct {
-	cause  string
-	remedy string
+// refuse explains why a node does not start with the given files, and what to do about it. The files have not been changed.
+func refuse(remedy, cause string, args ...any) error {
+	return hint.With(fmt.Errorf(cause, args...), "%s", remedy)
 }
 
-func refuse(remedy, cause string, args ...any) *Refusal {
-	return &Refusal{cause: fmt.Sprintf(cause, args...), remedy: remedy}
-}
-
-func (r *Refusal) Error() string { return r.cause }
-
-// Hint tells the operator how to fix the problem.
-func (r *Refusal) Hint() string { return r.remedy }
-
-// otherKeys turns an error of chain.fits into a Refusal that says how the address book's keys differ from those of the members in l.
+// otherKeys turns an error of chain.fits into a refusal that says how the address book's keys differ from those of the members in l.
 func otherKeys(dir, path string, l *membership.List, err error) error {
 	differ, ok := errors.AsType[*addressbook.KeysError](err)
 	if !ok && !errors.Is(err, errOtherCluster) {

@@ -119,12 +119,10 @@ func objects(text []byte) (n int) {
 
 func (m *Members) request(ctx context.Context, member int, request []byte) ([]byte, error) {
 	p := m.peer(member, request)
-	select {
-	case p.asking <- struct{}{}:
-		defer func() { <-p.asking }()
-	case <-ctx.Done():
+	if !pace.Send(ctx, p.asking, struct{}{}) {
 		return nil, ctx.Err()
 	}
+	defer func() { <-p.asking }()
 	if time.Since(p.older) < olderFor {
 		return nil, ErrOlder
 	}
