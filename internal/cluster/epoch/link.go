@@ -122,6 +122,14 @@ func decodeLink(b []byte) (l Link, rest []byte, err error) {
 	return l, b, nil
 }
 
+// AppendLinks appends the encodings of a sequence of links.
+func AppendLinks(dst []byte, links []Link) []byte {
+	for i := range links {
+		dst = links[i].Append(dst)
+	}
+	return dst
+}
+
 // DecodeLinks decodes a sequence of links that takes up all of b.
 func DecodeLinks(b []byte) (links []Link, err error) {
 	for len(b) > 0 {

@@ -74,34 +74,18 @@ func (n *Notes) Follow(links []Link, keys []*ecdsa.PublicKey, first event.Domain
 // notesVersion is the first byte of encoded notes.
 const notesVersion = 1
 
-const (
-	noteForgotten byte = 1 << iota
-	noteSealed
-	noteBeganEmpty
-	noteBehind
-	allNotes = noteForgotten | noteSealed | noteBeganEmpty | noteBehind
-)
+// flags returns the fields that the second byte of encoded notes holds, from its lowest bit on.
+func (n *Notes) flags() []*bool { return []*bool{&n.Forgotten, &n.Sealed, &n.BeganEmpty, &n.Behind} }
 
 // Append appends the notes' encoding.
 func (n *Notes) Append(dst []byte) []byte {
 	flags := byte(0)
-	if n.Forgotten {
-		flags |= noteForgotten
+	for bit, set := range n.flags() {
+		if *set {
+			flags |= 1 << bit
+		}
 	}
-	if n.Sealed {
-		flags |= noteSealed
-	}
-	if n.BeganEmpty {
-		flags |= noteBeganEmpty
-	}
-	if n.Behind {
-		flags |= noteBehind
-	}
-	dst = append(dst, notesVersion, flags)
-	for i := range n.Links {
-		dst = n.Links[i].Append(dst)
-	}
-	return dst
+	return AppendLinks(append(dst, notesVersion, flags), n.Links)
 }
 
 // ErrNotes is returned if encoded notes are corrupt or were written by a newer program.
@@ -112,11 +96,12 @@ func DecodeNotes(b []byte) (n Notes, err error) {
 	if len(b) == 0 {
 		return n, nil
 	}
-	if len(b) < 2 || b[0] != notesVersion || b[1]&^allNotes != 0 {
+	if len(b) < 2 || b[0] != notesVersion || b[1]>>len(n.flags()) != 0 {
 		return n, ErrNotes
 	}
-	n.Forgotten, n.Sealed, n.BeganEmpty = b[1]&noteForgotten != 0, b[1]&noteSealed != 0, b[1]&noteBeganEmpty != 0
-	n.Behind = b[1]&noteBehind != 0
+	for bit, set := range n.flags() {
+		*set = b[1]>>bit&1 == 1
+	}
 	if n.Links, err = DecodeLinks(b[2:]); err != nil {
 		return Notes{}, fmt.Errorf("%w: %w", ErrNotes, err)
 	}

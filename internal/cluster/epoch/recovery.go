@@ -166,13 +166,9 @@ func (a *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryR
 
 // sealOutdated reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
 func (a *Recovery) sealOutdated(now int64) bool {
-	for member := range a.others {
-		s, known := a.Known(member, now)
-		if known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal) {
-			return true
-		}
-	}
-	return false
+	return a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
+		return known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal)
+	}) != nil
 }
 
 // GivenUp reports whether the operator has excluded a member with GiveUp.
@@ -208,16 +204,20 @@ func (a *Recovery) Known(member int, now int64) (*event.RecoveryReport, bool) {
 	return &o.report, o.old || o.at > 0 && now-o.at <= reportLifetime
 }
 
+// where returns the members for which f returns true. It passes f the results of Known.
+func (a *Recovery) where(now int64, f func(member int, s *event.RecoveryReport, known bool) bool) []int {
+	return container.Indexes(len(a.others), func(member int) bool {
+		s, known := a.Known(member, now)
+		return f(member, s, known)
+	})
+}
+
 // Awaited returns the members that keep this one from sealing its state: they are unreachable, or report another state.
 func (a *Recovery) Awaited(now int64) (members []int) {
-	for member := range a.others {
-		s, known := a.Known(member, now)
+	return a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
 		here := known && s.Waits && sameState(s, &a.own)
-		if member != a.self && !a.GivenUp(member) && !here {
-			members = append(members, member)
-		}
-	}
-	return members
+		return member != a.self && !a.GivenUp(member) && !here
+	})
 }
 
 // Unasked returns the members whose operators have not yet excluded the same members as the local operator.
@@ -225,12 +225,9 @@ func (a *Recovery) Unasked(now int64) (members []int) {
 	if len(a.own.Without) == 0 || a.own.Anew {
 		return nil
 	}
-	for member := range a.others {
-		if s, known := a.Known(member, now); known && !a.GivenUp(member) && !slices.Equal(s.Without, a.own.Without) {
-			members = append(members, member)
-		}
-	}
-	return members
+	return a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
+		return known && !a.GivenUp(member) && !slices.Equal(s.Without, a.own.Without)
+	})
 }
 
 // adoptRestart adopts the decision of another member's operator that the cluster may restart with an empty state. One operator's decision
@@ -242,12 +239,7 @@ func (a *Recovery) adoptRestart(now int64) {
 			anew, gone = true, append(gone, s.Without...)
 		}
 	}
-	var without []int
-	for member := range a.others {
-		if member != a.self && a.others[member].since == 0 && slices.Contains(gone, member) {
-			without = append(without, member)
-		}
-	}
+	without := container.Indexes(len(a.others), func(m int) bool { return m != a.self && a.others[m].since == 0 && slices.Contains(gone, m) })
 	if anew && (!a.own.Anew || !slices.Equal(a.own.Without, without)) {
 		a.AllowEmpty(without)
 	}
@@ -256,30 +248,17 @@ func (a *Recovery) adoptRestart(now int64) {
 // MayFound reports whether this member may start a new, empty cluster: every connected member has sent a report, and no new epoch is
 // needed.
 func (a *Recovery) MayFound(now int64) bool {
-	for member := range a.others {
-		if _, known := a.Known(member, now); !known && a.others[member].since > 0 {
-			return false
-		}
-	}
-	return !a.own.Waits
+	silent := a.where(now, func(m int, _ *event.RecoveryReport, known bool) bool { return !known && a.others[m].since > 0 })
+	return len(silent) == 0 && !a.own.Waits
 }
 
 // MayBegin reports whether the latest reports allow this member to create events. A member that lost events needs the reports of a
 // supermajority first, because a member that is cut off cannot tell how many others lost events too.
 func (a *Recovery) MayBegin(now int64) bool {
 	forgotten, unsettled := a.count(now)
-	enough := a.countReports(now) >= event.Members(len(a.others)).Quorum() && forgotten+unsettled <= a.bound
+	reported := a.where(now, func(_ int, _ *event.RecoveryReport, known bool) bool { return known })
+	enough := len(reported) >= event.Members(len(a.others)).Quorum() && forgotten+unsettled <= a.bound
 	return !a.own.Waits && (!a.own.Forgotten || enough || a.anyOld())
-}
-
-// countReports counts the members with a valid report, this one included.
-func (a *Recovery) countReports(now int64) (count int) {
-	for member := range a.others {
-		if _, known := a.Known(member, now); known {
-			count++
-		}
-	}
-	return count
 }
 
 func (a *Recovery) anyOld() bool {

@@ -46,30 +46,19 @@ func PromisesSuffice(members int, level uint64, now int64, promises []event.Leve
 	if len(promises) < quorum || len(promises) > members {
 		return false
 	}
-	missing := make([]int, 0, members-len(promises))
-	next := 0
+	promised, next := make([]bool, members), 0
 	for i := range promises {
 		w := &promises[i]
 		if w.Creator < next || w.Creator >= members || w.Level != level || w.Time > now || now-w.Time > Lifetime {
 			return false
 		}
-		for ; next < w.Creator; next++ {
-			missing = append(missing, next)
-		}
-		next++
+		promised[w.Creator], next = true, w.Creator+1
 	}
-	for ; next < members; next++ {
-		missing = append(missing, next)
-	}
+	missing := container.Indexes(members, func(m int) bool { return !promised[m] })
 	if len(missing) > 0 && countExcluding(promises, missing) < quorum {
 		return false
 	}
-	for i := range promises {
-		if !signed(&promises[i]) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(promises, func(w event.LevelPromise) bool { return !signed(&w) })
 }
 
 // countExcluding counts the promises that exclude all of the missing members.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -98,13 +99,10 @@ func (r *Tracker) Supports(member int, now int64) uint64 {
 
 // leftOut reports whether a supermajority of the members excludes the member.
 func (r *Tracker) leftOut(member int, now int64) bool {
-	count := 0
-	for other := range r.reports {
-		if r.Supports(other, now) > 0 && slices.Contains(r.without(other, now), member) {
-			count++
-		}
+	excludes := func(other int) bool {
+		return r.Supports(other, now) > 0 && slices.Contains(r.without(other, now), member)
 	}
-	return count >= r.quorum
+	return len(container.Indexes(len(r.reports), excludes)) >= r.quorum
 }
 
 func (r *Tracker) without(member int, now int64) []int {
@@ -151,22 +149,12 @@ func (r *Tracker) Promise(level uint64, now int64) bool {
 
 // Silent returns the members, other than excluded ones, that are not known to support the level.
 func (r *Tracker) Silent(level uint64, now int64) (members []int) {
-	for member := range r.reports {
-		if !r.leftOut(member, now) && r.Supports(member, now) < level {
-			members = append(members, member)
-		}
-	}
-	return members
+	return container.Indexes(len(r.reports), func(m int) bool { return !r.leftOut(m, now) && r.Supports(m, now) < level })
 }
 
 // LeftOut returns the members that a supermajority excludes from the upgrade.
 func (r *Tracker) LeftOut(now int64) (members []int) {
-	for member := range r.reports {
-		if r.leftOut(member, now) {
-			members = append(members, member)
-		}
-	}
-	return members
+	return container.Indexes(len(r.reports), func(m int) bool { return r.leftOut(m, now) })
 }
 
 // Support records that this member supports at least the level, because its state machine has reached that level.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Status describes the present list of members and the proposals for the next one.
@@ -65,12 +66,8 @@ func (p *Poll) Status(present *List, notSwitched []int) Status {
 
 // Proposal returns the proposal of the list with that ID, and whether there is one.
 func (s *Status) Proposal(id string) (Proposal, bool) {
-	for _, p := range s.Proposals {
-		if p.ID == id {
-			return p, true
-		}
-	}
-	return Proposal{}, false
+	found := container.Find(s.Proposals, func(p Proposal) bool { return p.ID == id })
+	return found, found.ID != ""
 }
 
 // WaitsFor says what has to happen before a proposal is in force. It puts the two conditions of Poll.decide into words.
