@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Reader reads the entries of consecutive indexes. It need not be closed, and is not safe for concurrent use.
@@ -39,10 +40,7 @@ func (r *Reader) Wait(ctx context.Context) error {
 			return nil
 		}
 		if changed := r.store.waitChannel(r.next); changed != nil {
-			select {
-			case <-changed:
-			case <-ctx.Done():
-			}
+			pace.Await(ctx, changed)
 			continue
 		}
 		g, err := r.store.load(r.next)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -43,13 +44,8 @@ func (s *Store) Sync(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
 	done := make(chan struct{})
-	select {
-	case s.syncs <- done:
-	case <-ctx.Done():
-	}
-	select {
-	case <-done:
-	case <-ctx.Done():
+	if pace.Send(ctx, s.syncs, done) {
+		pace.Await(ctx, done)
 	}
 }
 

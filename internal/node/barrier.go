@@ -42,13 +42,6 @@ func (n *Node) order(ctx context.Context, cmd replica.Command) (p commandResult,
 	}
 }
 
-// completeBarrier passes the result of an applied command to the goroutine that waits for it.
-func (n *Node) completeBarrier(b barrier, r *replica.Result) {
-	b <- commandResult{r.Index, r.Outcome}
-	r.Token = replica.Token{}
-	n.barriers.Add(-1)
-}
-
 // Drain waits until this node has applied everything that was submitted here, or acknowledged on any node, before the call. If the node is
 // then stopped, a copy of its data directory contains all of that. Drain returns early if there is no quorum, or when ctx is done.
 func (h *Host) Drain(ctx context.Context) {

@@ -47,12 +47,7 @@ type fetcher struct {
 // run reads a peer's log whenever the node needs one, and fetches a checkpoint whenever the node is lost. It returns ErrInstalled
 // once a checkpoint is on the disk. Without a disk it does nothing.
 func (f *fetcher) run(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-f.wanted:
-		}
+	for pace.Await(ctx, f.wanted) {
 		if f.node.cfg.Disk == nil || f.node.recovery.JustRestored() { // a newly restored backup must not be replaced by a peer's data
 			continue
 		}
@@ -60,6 +55,7 @@ func (f *fetcher) run(ctx context.Context) error {
 			return err
 		}
 	}
+	return nil
 }
 
 // fetchFromAny asks one peer after the other for the missing log and then, if the node still cannot catch up, for a checkpoint. After a
@@ -231,12 +227,10 @@ type installation struct {
 // end even if ctx is done, because the loop is using the fetched files.
 func (f *fetcher) installOnLoop(ctx context.Context, i *installation) error {
 	i.done = make(chan error, 1)
-	select {
-	case f.installs <- i:
-		return <-i.done
-	case <-ctx.Done():
+	if !pace.Send(ctx, f.installs, i) {
 		return ctx.Err()
 	}
+	return <-i.done
 }
 
 // Reasons not to install a fetched checkpoint.
@@ -245,33 +239,25 @@ var (
 	errFound     = errors.New("missing events are available from peers again")
 )
 
-// install replaces this node's state with a checkpoint, which takes effect at the next start, and reports whether it did. It runs on the
+// install replaces this node's state with a checkpoint, which takes effect at the next start, if it is still useful. It runs on the
 // consensus loop, so that no event is made meanwhile. Such an event would be lost with the old log, and the node would later sign another
 // event with the same number. The latest own event is stored with the checkpoint, since peers may not have it.
-func (l *loop) install(i *installation) bool {
-	err := l.installable(i)
-	if err == nil {
-		if own := l.node.lastOwn.Load(); own != nil {
-			i.base.AddLast(own)
-		}
-		m := i.position.Meta(nil)
-		if err = l.node.levels.require(m.Level); err == nil {
-			err = i.target.Install(i.base.Append(nil), m.Append(nil), i.proof, nil)
-		}
-	}
-	i.done <- err
-	return err == nil
-}
-
-// installable returns nil if the checkpoint is still useful, and otherwise the reason why not.
-func (l *loop) installable(i *installation) error {
-	switch {
-	case !l.node.fetcher.lostInState(l.driver.State(), l.driver.Engine().Pending()):
+func (l *loop) install(i *installation) (err error) {
+	defer func() { i.done <- err }()
+	switch pending := l.driver.Engine().Pending(); {
+	case !l.node.fetcher.lostInState(l.driver.State(), pending):
 		return errFound
-	case i.position.Round < l.driver.Engine().Pending():
+	case i.position.Round < pending:
 		return errBackwards
 	}
-	return nil
+	if own := l.node.lastOwn.Load(); own != nil {
+		i.base.AddLast(own)
+	}
+	m := i.position.Meta(nil)
+	if err := l.node.levels.require(m.Level); err != nil {
+		return err
+	}
+	return i.target.Install(i.base.Append(nil), m.Append(nil), i.proof, nil)
 }
 
 // mute reports whether this node must not send gossip, because the peers' answers would delay the transfer of a checkpoint or log.

@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -150,14 +151,20 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 	promises := make([]*event.LevelPromise, len(v.node.peers))
 	var all sync.WaitGroup
 	for member := range promises {
-		all.Go(func() { promises[member] = v.promiseOf(ctx, member, next, now) })
+		all.Go(func() {
+			if w, err := v.requestPromise(ctx, member, next, now); err != nil {
+				v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.memberField(member), zap.Error(err))
+			} else {
+				promises[member] = w
+			}
+		})
 	}
 	all.Wait()
 	var lacks []int
 	if rise := newRise(next, promises); rise != nil {
 		_ = v.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; run tries again
 	} else {
-		lacks = withoutPromise(promises)
+		lacks = container.Indexes(len(promises), func(member int) bool { return promises[member] == nil })
 	}
 	v.mu.Lock()
 	v.unpromised = lacks
@@ -176,30 +183,6 @@ func newRise(next uint64, promises []*event.LevelPromise) *replica.Rise {
 		return nil
 	}
 	return rise
-}
-
-func withoutPromise(promises []*event.LevelPromise) (members []int) {
-	for member, w := range promises {
-		if w == nil {
-			members = append(members, member)
-		}
-	}
-	return members
-}
-
-func (v *levels) promiseOf(ctx context.Context, member int, next uint64, now int64) *event.LevelPromise {
-	var w *event.LevelPromise
-	var err error
-	if member == v.node.cfg.Self {
-		w, err = v.signPromise(ctx, next, now)
-	} else {
-		w, err = v.requestPromise(ctx, member, next, now)
-	}
-	if err != nil {
-		v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.memberField(member), zap.Error(err))
-		return nil
-	}
-	return w
 }
 
 // advanceTime submits no-ops (replica.Tick) until a transaction is applied. Promises need a current consensus time, and that time does not

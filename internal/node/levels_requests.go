@@ -74,8 +74,11 @@ func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error
 	return s, err
 }
 
-// requestPromise asks a peer for its level promise. The peer answers once its consensus time has reached the parameter now.
+// requestPromise asks a member, or this node, for its level promise. It answers once its consensus time has reached the parameter now.
 func (v *levels) requestPromise(ctx context.Context, peer int, next uint64, now int64) (*event.LevelPromise, error) {
+	if peer == v.node.cfg.Self {
+		return v.signPromise(ctx, next, now)
+	}
 	request := binary.AppendUvarint(binary.AppendUvarint([]byte{transfer.AskPromise}, next), uint64(now))
 	b, err := transfer.Short(ctx, v.node.transport, peer, request, maxLevelAnswer)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // publishStatus makes the driver's status available to other goroutines, and logs the changes that an operator should know.
@@ -80,13 +81,8 @@ func (l *loop) logForks(s *driver.Status) {
 
 // missing returns the members that are not connected.
 func (l *loop) missing() []int {
-	members := []int{}
-	for i, box := range l.node.peers {
-		if i != l.node.cfg.Self && !box.connected {
-			members = append(members, i)
-		}
-	}
-	return l.node.list.Numbers(members)
+	n := l.node
+	return n.list.Numbers(container.Indexes(len(n.peers), func(i int) bool { return i != n.cfg.Self && !n.peers[i].connected }))
 }
 
 // publishDiskError records for Status whether the log can be written, and logs when that changes.

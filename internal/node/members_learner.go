@@ -45,10 +45,7 @@ func (r *feedReader) run(ctx context.Context) error {
 		learner.Go(func() { r.followFeeds(learning) })
 		learner.Go(func() { r.reportReady(learning) })
 	}
-	select {
-	case <-ctx.Done():
-	case <-n.links.found:
-	}
+	pace.Await(ctx, n.links.found)
 	pace.Sleep(ctx, inFlightWait)
 	stop()
 	learner.Wait()

@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -62,12 +63,10 @@ func (l *links) of(peer int) (ahead, holds bool) {
 
 // notSwitched returns the positions in the list (slots) of the members that are not known to have a state of this epoch.
 func (l *links) notSwitched() (slots []int) {
-	for slot := range l.node.peers {
-		if _, holds := l.of(slot); !holds && (slot != l.node.cfg.Self || l.node.lacksState()) {
-			slots = append(slots, slot)
-		}
-	}
-	return slots
+	return container.Indexes(len(l.node.peers), func(slot int) bool {
+		_, holds := l.of(slot)
+		return !holds && (slot != l.node.cfg.Self || l.node.lacksState())
+	})
 }
 
 // receive verifies the links that a peer has sent, which begin at the current epoch, and records them if they are valid.
@@ -148,9 +147,6 @@ func (l *links) serve(request []byte, answer io.Writer) error {
 		b[0] = 1
 	}
 	all := slices.Concat(l.node.notes.Links, l.known())
-	for _, link := range all[min(at, uint64(len(all))):] {
-		b = link.Append(b)
-	}
-	_, err := answer.Write(b)
+	_, err := answer.Write(epoch.AppendLinks(b, all[min(at, uint64(len(all))):]))
 	return err
 }

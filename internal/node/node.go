@@ -226,12 +226,7 @@ func (n *Node) awaitFatal(ctx context.Context) error {
 }
 
 // fail makes Run return the error.
-func (n *Node) fail(err error) {
-	select {
-	case n.fatal <- err:
-	default:
-	}
-}
+func (n *Node) fail(err error) { pace.TrySend(n.fatal, err) }
 
 func (n *Node) stop() {
 	close(n.stopped)

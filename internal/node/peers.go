@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node/transfer"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Network connects a Host with the peers of its nodes.
@@ -76,12 +77,10 @@ func (r *PeerSet) Serve(ctx context.Context, peer int, request []byte, answer io
 	case !learns || !slices.Contains([]byte{transfer.AskCheckpoint, transfer.AskLog, transfer.AskFeed, transfer.AskReady}, kind):
 		return errNotAllowed
 	}
-	select {
-	case <-r.Node.transportSet:
-		return r.Node.Serve(ctx, peer, request, answer)
-	case <-ctx.Done():
+	if !pace.Await(ctx, r.Node.transportSet) {
 		return ctx.Err()
 	}
+	return r.Node.Serve(ctx, peer, request, answer)
 }
 
 func (n *Node) memberField(peer int) zap.Field {
@@ -96,10 +95,8 @@ func (n *Node) Request(ctx context.Context, member int, request []byte) (io.Read
 	if !n.member() {
 		return nil, errors.New("this node is not a member; ask a node that is a member")
 	}
-	select {
-	case <-n.transportSet:
-		return n.transport.Request(ctx, n.list.Slot(member), request)
-	case <-ctx.Done():
+	if !pace.Await(ctx, n.transportSet) {
 		return nil, ctx.Err()
 	}
+	return n.transport.Request(ctx, n.list.Slot(member), request)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/node/applier"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
@@ -144,20 +145,10 @@ func (l *loop) trackProgress(s *driver.Status) {
 	} else if n.lagging.Load() == 0 {
 		n.lagging.Store(n.cfg.Now())
 	}
-	few := n.activeMembers(s) < n.quorum
+	active := container.Count(s.Peers, func(p driver.PeerStatus) bool { return p.Connected && !p.Observing })
+	few := active+1 < n.quorum
 	if !n.Quorum() || n.lagTime() > readyPatience || few && !l.tooFewActive {
 		n.proof.revoke()
 	}
 	l.tooFewActive = few
-}
-
-// activeMembers returns how many members are connected and report that they make events, counting this node too.
-func (n *Node) activeMembers(s *driver.Status) int {
-	count := 1
-	for _, p := range s.Peers {
-		if p.Connected && !p.Observing {
-			count++
-		}
-	}
-	return count
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // tailKept is how long the log after an offered checkpoint is kept for the peer, counted from the last read.
@@ -128,10 +129,7 @@ func (s *server) serveFeed(ctx context.Context, request []byte, answer io.Writer
 		case grown == nil:
 			return w.End()
 		case w.Flush() == nil:
-			select {
-			case <-grown:
-			case <-ctx.Done():
-			}
+			pace.Await(ctx, grown)
 		}
 	}
 	return cmp.Or(w.Err(), ctx.Err())

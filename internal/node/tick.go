@@ -62,7 +62,9 @@ func (n *Node) handleOwnResults(results []replica.Result) {
 	for i := range results {
 		r := &results[i]
 		if b, ok := r.Token.Owner.(barrier); ok && r.Own {
-			n.completeBarrier(b, r)
+			b <- commandResult{r.Index, r.Outcome}
+			r.Token = replica.Token{}
+			n.barriers.Add(-1)
 		}
 		if !r.Own || r.Token.Owner != n.shared {
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
@@ -112,10 +113,7 @@ func (s *Issuer) find(q Request) (r *Receipt, err error) {
 	r = &Receipt{Detached: q.Detached && len(e.Items[at].Payload) > 0, Index: q.Index, Entry: *e, Item: uint64(at), Items: uint64(len(e.Items))}
 	r.Entry.Items = []leaf.Item{e.Items[at]}
 	var h leaf.Hasher
-	items := make([]merkle.Hash, len(e.Items))
-	for i := range items {
-		items[i] = h.Item(&e.Items[i])
-	}
+	items := container.Map(e.Items, func(it leaf.Item) merkle.Hash { return h.Item(&it) })
 	r.ItemPath, err = merkle.Prove(merkle.Leaves(items), r.Item, r.Items)
 	return r, err
 }

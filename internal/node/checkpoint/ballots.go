@@ -3,10 +3,12 @@ package checkpoint
 import (
 	"cmp"
 	"crypto/sha256"
+	"maps"
 	"slices"
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Ballots holds each member's latest votes. A vote is a member's signature on the hash of its state after a round.
@@ -89,12 +91,7 @@ func (b *Ballots) AtLeast(enough int, round uint64, digest [sha256.Size]byte) []
 
 // Own returns this node's votes, the latest last.
 func (b *Ballots) Own() []OwnVote {
-	votes := b.Signed()
-	list := make([]OwnVote, len(votes))
-	for i, v := range votes {
-		list[i] = OwnVote{Round: v.Round, Digest: v.Digest}
-	}
-	return list
+	return container.Map(b.Signed(), func(v event.Vote) OwnVote { return OwnVote{Round: v.Round, Digest: v.Digest} })
 }
 
 // Signed returns this node's votes with their signatures, to be sent to a peer.
@@ -132,13 +129,7 @@ func (b *Ballots) Judge(round uint64) Verdict {
 	if mine == nil || len(counts) < 2 {
 		return Agreed
 	}
-	most := 0 // only the maximum is used, so the order of the map does not matter
-	for digest, n := range counts {
-		if digest != mine.Digest {
-			most = max(most, n)
-		}
-	}
-	if most > b.Faults && most > counts[mine.Digest] {
+	if most := slices.Max(slices.Collect(maps.Values(counts))); most > b.Faults && most > counts[mine.Digest] {
 		return Outvoted
 	}
 	return Disputed

@@ -28,6 +28,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Verdict is the result of one check by a Monitor. It is immutable.
@@ -142,12 +143,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	defer asking.Wait()
 	ticker := time.NewTicker(m.pause())
 	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for pace.Await(ctx, ticker.C) {
 		members := m.cfg.Members.Numbers()
 		own, due := m.due(members)
 		for _, member := range due {

@@ -110,11 +110,7 @@ func (c *Coordinator) Answer(ctx context.Context, peer int, report []byte) ([]by
 	case err != nil:
 		return nil, err
 	case at < c.cfg.Epoch:
-		b := binary.AppendUvarint(nil, c.cfg.Epoch)
-		for _, l := range c.cfg.Notes.Links[at:] {
-			b = l.Append(b)
-		}
-		return b, nil
+		return epoch.AppendLinks(binary.AppendUvarint(nil, c.cfg.Epoch), c.cfg.Notes.Links[at:]), nil
 	case c.cfg.Self < 0 || peer >= len(c.cfg.List.Members):
 		return nil, errCannotReport
 	case at > c.cfg.Epoch:

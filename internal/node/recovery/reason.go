@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // HowToFound is the end of the text that Reason returns while the node waits for members that are not connected.
@@ -90,13 +91,9 @@ func (c *Coordinator) logReason() {
 // away returns the peers that are not connected.
 func (c *Coordinator) away() (members []int) {
 	if p := c.cfg.Node.DriverStatus(); p != nil {
-		for member := range p.Peers {
-			if member != c.cfg.Self && !p.Peers[member].Connected {
-				members = append(members, member)
-			}
-		}
+		return container.Indexes(len(p.Peers), func(m int) bool { return m != c.cfg.Self && !p.Peers[m].Connected })
 	}
-	return members
+	return nil
 }
 
 // name returns text such as "members 1, 2" for the members at these positions in the list.

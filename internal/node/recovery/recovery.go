@@ -22,6 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -218,12 +219,8 @@ func (c *Coordinator) hasNothing(p *driver.Status) bool { return p.Founding && !
 func (c *Coordinator) endEpochIfSealed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l, answered := c.rules.Link(&c.report), 0
-	for _, next := range c.acknowledged {
-		if next == c.report.Next {
-			answered++
-		}
-	}
+	l := c.rules.Link(&c.report)
+	answered := container.Count(c.acknowledged, func(next event.Domain) bool { return next == c.report.Next })
 	if l == nil || answered < min(c.members.Faulty()+1, len(c.acknowledged)-1) {
 		return
 	}

@@ -53,7 +53,7 @@ func Long(ctx context.Context, via Requester, peer int, r Request) (*Answer, err
 	answer, err := via.Request(ctx, peer, r.Append(nil))
 	p.timer.Stop()
 	if err != nil {
-		p.Close()
+		cancel()
 		return nil, p.reason(err)
 	}
 	p.answer = answer
@@ -63,7 +63,7 @@ func Long(ctx context.Context, via Requester, peer int, r Request) (*Answer, err
 // Answer reads a peer's answer with a time budget. Waiting for the peer uses it up, each byte received refills it, and it
 // never exceeds Patience.
 type Answer struct {
-	answer io.ReadCloser // nil until the answer begins
+	answer io.ReadCloser
 	cancel context.CancelFunc
 	timer  *time.Timer   // runs only while this node waits for the peer
 	late   atomic.Bool   // the timer has cancelled the answer
@@ -92,9 +92,7 @@ func (p *Answer) reason(err error) error {
 func (p *Answer) Close() {
 	p.timer.Stop()
 	p.cancel()
-	if p.answer != nil {
-		_ = p.answer.Close() // closing a reader cannot lose data
-	}
+	_ = p.answer.Close() // closing a reader cannot lose data
 }
 
 const (
