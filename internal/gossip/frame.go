@@ -33,7 +33,7 @@ func readFrame(r io.Reader, limit int) ([]byte, error) {
 		return nil, err
 	}
 	length := int(binary.BigEndian.Uint32(header[:]))
-	if length == 0 || length > limit {
+	if length <= 0 || length > limit { // negative where int has 32 bits
 		return nil, &frameError{length, limit}
 	}
 	body, err := codec.ReadAnnounced(r, length, maxPrealloc)

@@ -96,7 +96,7 @@ type subscriber struct {
 // take is the client's callback for messages.
 func (s *subscriber) take(p *mqtt.Publish) {
 	h, ok := parseHeader(p.Payload)
-	if !ok || h.publisher >= len(s.next) {
+	if !ok || h.publisher < 0 || h.publisher >= len(s.next) {
 		s.run.fail("received a message that the benchmark did not publish")
 		return
 	}

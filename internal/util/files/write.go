@@ -38,8 +38,9 @@ func WriteStream(path string, mode fs.FileMode, write func(to io.Writer) error) 
 func WriteAll(files []File, replace bool) (err error) {
 	var written []*pending
 	defer func() {
+		keep := err == nil // a failure to tidy up after one file must not undo the others
 		for _, p := range written {
-			err = errors.Join(err, p.finish(err == nil))
+			err = errors.Join(err, p.finish(keep))
 		}
 	}()
 	for _, f := range files {
@@ -162,13 +163,19 @@ func Overwrite(path string, text []byte) (err error) {
 	if err != nil {
 		return err
 	}
+	var damage error
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		if spare, err := prepare(target, 0o600, func(to io.Writer) error { _, err := to.Write(text); return err }); err == nil {
-			defer func() { err = errors.Join(err, os.Remove(spare.temp)) }()
+			defer func() {
+				if damage == nil {
+					_ = os.Remove(spare.temp) // a copy that stays does no harm
+				}
+			}()
 		}
 	}
 	if err := writeInPlace(f, len(old), text); err != nil { // after a failure, such as a full disk, restore the old text
-		return errors.Join(err, writeInPlace(f, len(text), old))
+		damage = writeInPlace(f, len(text), old)
+		return errors.Join(err, damage)
 	}
 	return nil
 }
