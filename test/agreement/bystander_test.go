@@ -35,7 +35,9 @@ func newBystander(t *testing.T, addr string) bystander {
 	out, outErr := cmd.StdoutPipe()
 	kit.Must(t, errors.Join(inErr, outErr, cmd.Start()))
 	t.Cleanup(func() { cmd.Wait() })
-	return bystander{t, in, bufio.NewReader(out)}
+	b := bystander{t, in, bufio.NewReader(out)}
+	b.waits() // returns when it is connected
+	return b
 }
 
 // waits returns how long the acknowledgements have taken since the last call.

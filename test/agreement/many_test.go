@@ -145,8 +145,10 @@ func TestPresenceOfManySockets(t *testing.T) {
 		clients, silences = 17_000, append(silences, netio.RestAfter+2*time.Second)
 	}
 	for _, silence := range silences {
-		n := startDaemon(t)
-		make(crowd, clients).comeAndGo(t, n, "crowd-", dialer(n), silence)
+		t.Run(fmt.Sprint("silent for ", silence), func(t *testing.T) {
+			n := startDaemon(t)
+			make(crowd, clients).comeAndGo(t, n, "crowd-", dialer(n), silence)
+		})
 	}
 }
 

@@ -31,7 +31,7 @@ const deadlineSlack = 250 * time.Millisecond
 // unless a method says otherwise.
 type Source struct {
 	Deadlines Deadlines       // has the connection; safe for use by any goroutine
-	socket    syscall.RawConn // the socket under conn; nil if it cannot be polled
+	socket    syscall.RawConn // the socket under the connection; nil if it cannot be polled
 	owner     Owner
 	awaited   atomic.Pointer[chan struct{}] // closed after the next packet, if another reader waits for it
 	handled   atomic.Uint32                 // the number of packets handled

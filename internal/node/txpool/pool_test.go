@@ -415,30 +415,35 @@ func TestManyClaimsFillTheWindow(t *testing.T) {
 	}
 }
 
-// Holders that leave together share one head start, and a holder that connects again stays behind its own end.
+// Holders that leave together take turns with another client, and a holder that connects again stays behind its own end.
 func TestHoldersThatLeaveLetOthersPass(t *testing.T) {
-	const holders, claims = 1000, 100
-	p := testPool(1 << 20)
-	submit := func(client uint64, cmd replica.Command) {
-		if err := p.TrySubmit(fair.Key{Client: client}, cmd, replica.Token{Owner: client}); err != nil {
-			t.Fatal(err)
+	const holders = 1000
+	for _, users := range []uint64{1, holders + 1} {
+		p := testPool(1 << 20)
+		submit := func(client uint64, cmd replica.Command) {
+			if err := p.TrySubmit(fair.Key{User: client % users, Client: client}, cmd, replica.Token{Owner: client}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	submit(holders, &replica.Tick{})
-	p.waiting.Pop()
-	for i := range uint64(holders) {
-		submit(i, &replica.End{Closure: &replica.Closure{Held: claims}})
-	}
-	submit(holders-1, &replica.Connect{})
-	submit(holders, &replica.Tick{})
-	for place := 0; p.waiting.Len() > 0; place++ {
-		next, _ := p.waiting.Front()
-		if next.token.Owner == uint64(holders) && place > credit/(claims*transactionOverhead)+1 {
-			t.Errorf("the other client waits for %d holders", place)
-		}
-		if next.connect != (p.waiting.Len() == 1) {
-			t.Errorf("the CONNECT is not last: %d wait", p.waiting.Len())
-		}
+		submit(holders, &replica.Tick{})
 		p.waiting.Pop()
+		for i := range uint64(holders) {
+			submit(i, &replica.End{Closure: &replica.Closure{Held: 100}})
+			submit(holders, &replica.Tick{})
+		}
+		submit(holders-1, &replica.Connect{})
+		for ends, others := 0, 0; p.waiting.Len() > 0; p.waiting.Pop() {
+			switch next, _ := p.waiting.Front(); {
+			case next.token.Owner == uint64(holders):
+				others++
+			case !next.connect:
+				ends++
+			case ends < holders:
+				t.Fatalf("%d users: the CONNECT overtakes its client's end", users)
+			}
+			if ends > others+3 || others > 2*ends+3 {
+				t.Fatalf("%d users: %d ends were served, and %d commands of the other client", users, ends, others)
+			}
+		}
 	}
 }

@@ -125,7 +125,7 @@ func (p *Pool) put(from fair.Key, t *transaction) bool {
 	p.bytes += int(t.cost)
 	held := p.bulk.shut() && !p.waits()
 	if t.work > 0 {
-		p.waiting.Spread(from, 8*int64(t.work)) // so that the head start covers about 500 claims
+		p.waiting.Spread(from, int64(t.cost))
 	}
 	p.waiting.Push(from, *t, int64(t.cost+t.work))
 	idle := !p.news || held && p.waits() // a small transaction may overtake a large one that is held back

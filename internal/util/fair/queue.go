@@ -37,12 +37,12 @@ func (q *Queue[T]) Push(key Key, value T, cost int64) {
 	f.enqueue()
 }
 
-// Spread delays an idle client's next request as if all clients of its address that are passed to Spread were one. Otherwise each client
-// of a crowd would have its own head start, and the whole crowd would go before any client that was served lately.
-func (q *Queue[T]) Spread(key Key, cost int64) {
-	if f := q.client(key); !f.waiting() {
+// Spread places an idle client's next request one step after the last request that was spread, and likewise for its address and user.
+// Otherwise each client of a crowd would have its own head start, and the whole crowd would go before any client that was served lately.
+func (q *Queue[T]) Spread(key Key, step int64) {
+	for f := q.client(key); f.parent != nil && !f.waiting(); f = f.parent {
 		f.finish = max(f.finish, f.parent.spread)
-		f.parent.spread = f.parent.due(f.parent.spread) + uint64(cost)
+		f.parent.spread = max(f.parent.spread, f.parent.now) + uint64(step)
 	}
 }
 
