@@ -73,7 +73,12 @@ func (s *soak) run(ctx context.Context) error {
 		if err != nil {
 			return errors.Join(err, workers.Wait())
 		}
-		workers.Go(func() error { s.try(sc, number%traceEvery == 0); return nil })
+		workers.Go(func() error {
+			if ctx.Err() == nil { // Go may have waited for a worker
+				s.try(sc, number%traceEvery == 0)
+			}
+			return nil
+		})
 	}
 	return errors.Join(workers.Wait(), s.conclude())
 }

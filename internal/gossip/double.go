@@ -89,9 +89,13 @@ const doubleFound = "another node uses this node's key; stop one of the two"
 
 // checkHome periodically checks which process answers at this node's own address, until the context ends.
 func (t *Transport) checkHome(ctx context.Context) {
-	for pause := time.Duration(0); pace.Sleep(ctx, pause); {
-		if pause = doubleCheck; t.visitHome(ctx) {
+	for {
+		pause := doubleCheck
+		if t.visitHome(ctx) {
 			pause = homeCheck
+		}
+		if !pace.Sleep(ctx, pause) {
+			return
 		}
 	}
 }

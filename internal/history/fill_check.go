@@ -70,10 +70,10 @@ func (o *answers) prove(g *segment) (first uint64, err error) {
 		return 0, err
 	case g.inTree() && edge != o.edge:
 		return 0, errors.New("the segment does not match the hash that the members voted on")
-	case !g.inTree() && container.Count(o.unproven, func(other *segment) bool {
+	case !g.inTree() && !o.agree(o.unproven, func(other *segment) bool {
 		theirs, err := other.recompute(first)
 		return err == nil && theirs == edge
-	}) < o.enough:
+	}):
 		return 0, nil
 	}
 	return first, nil
@@ -98,9 +98,12 @@ func (o *answers) bestPartial() *segment {
 	for i, g := range o.partial {
 		o.partial[i], _ = g.rebuild(common, unchanged) // cannot fail: check has built g
 	}
-	return container.Find(o.partial, func(g *segment) bool {
-		return container.Count(o.partial, func(other *segment) bool { return bytes.Equal(other.data, g.data) }) >= o.enough
-	})
+	for _, g := range o.partial {
+		if o.agree(o.partial, func(other *segment) bool { return bytes.Equal(other.data, g.data) }) {
+			return g
+		}
+	}
+	return nil
 }
 
 // common returns the first index of the gap that all the segments have.
@@ -110,6 +113,11 @@ func (o *answers) common(segments []*segment) uint64 {
 		first = max(first, g.first)
 	}
 	return first
+}
+
+// agree reports whether the function same returns true for at least o.enough of the segments.
+func (o *answers) agree(segments []*segment, same func(*segment) bool) bool {
+	return container.Count(segments, same) >= o.enough
 }
 
 // needed reports for each topic in a segment, starting at the given index, whether this node stores the topic's payloads.

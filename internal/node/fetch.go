@@ -242,8 +242,7 @@ var (
 // install replaces this node's state with a checkpoint, which takes effect at the next start, if it is still useful. It runs on the
 // consensus loop, so that no event is made meanwhile. Such an event would be lost with the old log, and the node would later sign another
 // event with the same number. The latest own event is stored with the checkpoint, since peers may not have it.
-func (l *loop) install(i *installation) (err error) {
-	defer func() { i.done <- err }()
+func (l *loop) install(i *installation) error {
 	switch pending := l.driver.Engine().Pending(); {
 	case !l.node.fetcher.lostInState(l.driver.State(), pending):
 		return errFound

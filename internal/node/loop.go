@@ -301,7 +301,9 @@ func (l *loop) sleep(ctx context.Context) (installed bool) {
 	case <-ctx.Done():
 	case <-l.node.wakes:
 	case i := <-l.node.fetcher.installs:
-		return l.install(i) == nil
+		err := l.install(i)
+		i.done <- err
+		return err == nil
 	case <-l.timer.C:
 		l.due = 0
 	}

@@ -146,7 +146,7 @@ func (l *loop) trackProgress(s *driver.Status) {
 		n.lagging.Store(n.cfg.Now())
 	}
 	active := container.Count(s.Peers, func(p driver.PeerStatus) bool { return p.Connected && !p.Observing })
-	few := active+1 < n.quorum
+	few := active+1 < n.quorum // this node counts too
 	if !n.Quorum() || n.lagTime() > readyPatience || few && !l.tooFewActive {
 		n.proof.revoke()
 	}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/util/container"
 )
@@ -46,8 +47,8 @@ var strategies = []strategy{
 	{"collusion", "collusion", 1, troubledSeven, func(*World) scheme { return &colluder{} }},
 }
 
-// mixable are the strategies that can be combined with all other faults: all but the last one, which needs two liars.
-var mixable = strategies[:len(strategies)-1]
+// mixable are the strategies that can be combined with all other faults. Collusion needs two liars.
+var mixable = slices.DeleteFunc(slices.Clone(strategies), func(s strategy) bool { return s.name == "collusion" })
 
 // liarKinds generate scenarios with liars.
 var liarKinds = append(container.Map(strategies, withSchemers),

@@ -140,7 +140,7 @@ func (l *liar) splitMembers() []bool {
 	n := len(sides)
 	if n > 2 {
 		first := (l.index + 1 + l.w.rng.IntN(n-1)) % n
-		second := container.Find([]int{0, 1, 2}, func(i int) bool { return i != first && i != l.index })
+		second := container.Find([]int{0, 1, 2}, func(i int) bool { return i != first && i != l.index }) // the lowest member that is neither
 		sides[second] = !sides[first]
 	}
 	return sides

@@ -66,7 +66,7 @@ func recoverBase(cfg LogConfig, segment uint64) ([]byte, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = &CorruptError{Path: path, What: whatIsMissing}
 	}
-	if !first {
+	if err != nil || !first {
 		return base, err
 	}
 	numbers, err := listNumbered(cfg.FS, cfg.Dir, logSuffix)

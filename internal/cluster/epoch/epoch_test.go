@@ -412,3 +412,15 @@ func TestWhoSaysNothingIsAskedOn(t *testing.T) {
 		t.Error("member 1 is asked though nothing is wrong")
 	}
 }
+
+func TestNotesKeepTheirBits(t *testing.T) {
+	for bit, want := range []Notes{{Forgotten: true}, {Sealed: true}, {BeganEmpty: true}, {Behind: true}} {
+		stored := []byte{1, 1 << bit}
+		if got, err := DecodeNotes(stored); err != nil || !reflect.DeepEqual(got, want) || string(want.Append(nil)) != string(stored) {
+			t.Errorf("bit %d: read %+v, %v; written %v", bit, got, err, want.Append(nil))
+		}
+	}
+	if _, err := DecodeNotes([]byte{1, 16}); !errors.Is(err, ErrNotes) {
+		t.Errorf("an unknown bit: %v", err)
+	}
+}

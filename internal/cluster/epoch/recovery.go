@@ -166,9 +166,10 @@ func (a *Recovery) reports(own *event.RecoveryReport) (reports []event.RecoveryR
 
 // sealOutdated reports whether this member's seal is outdated because another member has decided more rounds or has restarted.
 func (a *Recovery) sealOutdated(now int64) bool {
-	return a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
+	changed := a.where(now, func(member int, s *event.RecoveryReport, known bool) bool {
 		return known && member != a.self && !a.GivenUp(member) && (s.Round > a.own.Round || s.Random != a.others[member].randomAtSeal)
-	}) != nil
+	})
+	return len(changed) > 0
 }
 
 // GivenUp reports whether the operator has excluded a member with GiveUp.

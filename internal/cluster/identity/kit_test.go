@@ -136,7 +136,7 @@ func (n *node) refused(what string) error {
 	n.t.Helper()
 	before := filesIn(n.t, n.cfg.Dir)
 	_, err := Load(&n.cfg)
-	if hint.Of(err) == "" {
+	if _, corrupt := errors.AsType[*store.CorruptError](err); corrupt || hint.Of(err) == "" {
 		n.t.Fatalf("%s: it says %v", what, err)
 	}
 	if after := filesIn(n.t, n.cfg.Dir); !maps.Equal(before, after) {

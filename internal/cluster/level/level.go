@@ -46,19 +46,30 @@ func PromisesSuffice(members int, level uint64, now int64, promises []event.Leve
 	if len(promises) < quorum || len(promises) > members {
 		return false
 	}
-	promised, next := make([]bool, members), 0
+	missing := make([]int, 0, members-len(promises))
+	next := 0
 	for i := range promises {
 		w := &promises[i]
 		if w.Creator < next || w.Creator >= members || w.Level != level || w.Time > now || now-w.Time > Lifetime {
 			return false
 		}
-		promised[w.Creator], next = true, w.Creator+1
+		for ; next < w.Creator; next++ {
+			missing = append(missing, next)
+		}
+		next++
 	}
-	missing := container.Indexes(members, func(m int) bool { return !promised[m] })
+	for ; next < members; next++ {
+		missing = append(missing, next)
+	}
 	if len(missing) > 0 && countExcluding(promises, missing) < quorum {
 		return false
 	}
-	return !slices.ContainsFunc(promises, func(w event.LevelPromise) bool { return !signed(&w) })
+	for i := range promises {
+		if !signed(&promises[i]) {
+			return false
+		}
+	}
+	return true
 }
 
 // countExcluding counts the promises that exclude all of the missing members.

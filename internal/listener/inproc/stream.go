@@ -1,7 +1,6 @@
 package inproc
 
 import (
-	"bytes"
 	"io"
 	"net"
 	"os"
@@ -15,12 +14,13 @@ const capacity = 64 << 10
 // stream is one direction of a connection.
 type stream struct {
 	mu      sync.Mutex
-	change  sync.Cond    // signals any change of the fields below; uses mu
-	buf     bytes.Buffer // the unread data; guarded by mu
-	ended   bool         // the writer has closed; guarded by mu
-	closed  bool         // the reader has closed; guarded by mu
-	readBy  deadline     // guarded by mu
-	writeBy deadline     // guarded by mu
+	change  sync.Cond // signals any change of the fields below; uses mu
+	buf     []byte    // the unread data begins at start; guarded by mu
+	start   int       // guarded by mu
+	ended   bool      // the writer has closed; guarded by mu
+	closed  bool      // the reader has closed; guarded by mu
+	readBy  deadline  // guarded by mu
+	writeBy deadline  // guarded by mu
 }
 
 func newStream() *stream {
@@ -40,14 +40,24 @@ func (s *stream) read(p []byte) (int, error) {
 			return 0, os.ErrDeadlineExceeded
 		case len(p) == 0:
 			return 0, nil
-		case s.buf.Len() > 0:
-			s.change.Broadcast()
-			return s.buf.Read(p)
+		case s.start < len(s.buf):
+			return s.take(p), nil
 		case s.ended:
 			return 0, io.EOF
 		}
 		s.wait(&s.readBy)
 	}
+}
+
+// take reads from the buffer, which is not empty; mu is held.
+func (s *stream) take(p []byte) int {
+	n := copy(p, s.buf[s.start:])
+	s.start += n
+	if s.start == len(s.buf) {
+		s.buf, s.start = s.buf[:0], 0
+	}
+	s.change.Broadcast()
+	return n
 }
 
 func (s *stream) write(p []byte) (written int, err error) {
@@ -64,18 +74,27 @@ func (s *stream) write(p []byte) (written int, err error) {
 		case written == len(p):
 			return written, nil
 		}
-		room := capacity - s.buf.Len()
+		room := capacity - (len(s.buf) - s.start)
 		if room == 0 {
 			s.wait(&s.writeBy)
 			continue
 		}
 		n := min(room, len(p)-written)
-		s.buf.Write(p[written : written+n])
-		s.change.Broadcast()
+		s.put(p[written : written+n])
 		if written += n; written == len(p) {
 			return written, nil
 		}
 	}
+}
+
+// put appends to the buffer; mu is held.
+func (s *stream) put(p []byte) {
+	if s.start > 0 && len(s.buf)+len(p) > cap(s.buf) {
+		s.buf = s.buf[:copy(s.buf, s.buf[s.start:])]
+		s.start = 0
+	}
+	s.buf = append(s.buf, p...)
+	s.change.Broadcast()
 }
 
 // wait waits until something has changed or the deadline may have passed; mu is held.
@@ -98,7 +117,7 @@ func (s *stream) closeReader() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-	s.buf = bytes.Buffer{}
+	s.buf, s.start = nil, 0
 	s.readBy.disarm()
 	s.change.Broadcast()
 }

@@ -426,6 +426,7 @@ func TestHoldersThatLeaveLetOthersPass(t *testing.T) {
 			}
 		}
 		submit(holders, &replica.Tick{})
+		p.waiting.Serve(credit) // the other client has used its head start
 		p.waiting.Pop()
 		for i := range uint64(holders) {
 			submit(i, &replica.End{Closure: &replica.Closure{Held: 100}})

@@ -31,19 +31,19 @@ import (
 var ErrPower = errors.New("simulated power failure")
 
 // Kind is the kind of an operation.
-type Kind int
+type Kind string
 
 // The kinds of operations.
 const (
-	Open Kind = iota // opens a file without creating it
-	Create
-	Read
-	Write
-	Truncate
-	Sync
-	Rename
-	Remove
-	SyncDir
+	Open     Kind = "open" // opens a file without creating it
+	Create   Kind = "create"
+	Read     Kind = "read"
+	Write    Kind = "write"
+	Truncate Kind = "truncate"
+	Sync     Kind = "sync"
+	Rename   Kind = "rename"
+	Remove   Kind = "remove"
+	SyncDir  Kind = "syncdir"
 )
 
 // Changes reports whether the operation modifies the file system, so that a read-only file system would refuse it.
@@ -222,7 +222,7 @@ func (f *FS) do(kind Kind, name string, op func() error) (err error) {
 		err = op()
 	}
 	if err != nil || f.off {
-		return &fs.PathError{Op: "use", Path: name, Err: cmp.Or(err, ErrPower)}
+		return &fs.PathError{Op: string(kind), Path: name, Err: cmp.Or(err, ErrPower)}
 	}
 	return nil
 }

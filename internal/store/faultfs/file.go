@@ -41,7 +41,8 @@ func (f *file) ReadAt(p []byte, at int64) (n int, err error) {
 
 func (f *file) WriteAt(p []byte, at int64) (n int, err error) {
 	err = f.do(Write, func() {
-		if n = int(min(int64(len(p)), f.room(at))); f.fs.off {
+		n = int(min(int64(len(p)), f.room(at)))
+		if f.fs.off {
 			n = f.fs.rng.IntN(len(p) + 1)
 		}
 		if n > 0 {

@@ -41,7 +41,7 @@ func (l loss) kept(rng *rand.Rand, n int) func(i int) bool {
 		end = rng.IntN(n + 1)
 	}
 	return func(i int) bool {
-		return l == loseNothing || i < end || l == loseRandom && rng.IntN(2) == 0
+		return l == loseNothing || l == loseEnd && i < end || l == loseRandom && rng.IntN(2) == 0
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
-
-	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Zap returns a zap logger that writes to a slog logger. For nil it returns one that logs nothing.
@@ -59,7 +57,11 @@ func (h *toZap) Handle(_ context.Context, r slog.Record) error {
 }
 
 func (h *toZap) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &toZap{h.log.With(container.Map(attrs, field)...)}
+	fields := make([]zap.Field, len(attrs))
+	for i, a := range attrs {
+		fields[i] = field(a)
+	}
+	return &toZap{h.log.With(fields...)}
 }
 
 func (h *toZap) WithGroup(name string) slog.Handler { return &toZap{h.log.With(zap.Namespace(name))} }
@@ -67,5 +69,15 @@ func (h *toZap) WithGroup(name string) slog.Handler { return &toZap{h.log.With(z
 func field(a slog.Attr) zap.Field { return zap.Any(a.Key, a.Value.Resolve().Any()) }
 
 func zapLevel(l slog.Level) zapcore.Level {
-	return zapcore.Level(min(max(l, slogLevel(Trace)), slog.LevelError) >> 2) // unlike a division, the shift rounds down
+	switch {
+	case l < slog.LevelDebug:
+		return Trace
+	case l < slog.LevelInfo:
+		return zapcore.DebugLevel
+	case l < slog.LevelWarn:
+		return zapcore.InfoLevel
+	case l < slog.LevelError:
+		return zapcore.WarnLevel
+	}
+	return zapcore.ErrorLevel
 }

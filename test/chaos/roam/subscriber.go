@@ -165,7 +165,10 @@ func (w *World) retained(ctx context.Context, node int, load Load, expected int)
 		return nil, err
 	}
 	err = c.Subscribe(ctx, load.Filter(), 1)
-	for last := int64(-1); err == nil && ctx.Err() == nil && (last < int64(expected) || last != count.Load()); time.Sleep(quietPeriod) {
+	for last := int64(-1); err == nil && ctx.Err() == nil; time.Sleep(quietPeriod) {
+		if last >= int64(expected) && last == count.Load() {
+			break
+		}
 		last = count.Load()
 	}
 	c.Close()

@@ -101,9 +101,8 @@ func (s *Trial) AwaitAncient() {
 			target = max(target, status.Node.Round+cluster.AncientRounds)
 		}
 	}
-	for _, i := range s.Present() {
-		s.Until("lost events are ancient", func() bool { return s.AwaitStatus(i).Node.Round >= target })
-	}
+	behind := func(i int) bool { return s.AwaitStatus(i).Node.Round < target }
+	s.Until("lost events are ancient", func() bool { return !slices.ContainsFunc(s.Present(), behind) })
 	s.Logf("lost events are ancient")
 }
 
@@ -117,7 +116,7 @@ func (s *Trial) AwaitOneStream() {
 		for _, i := range nodes {
 			mark := s.AwaitStatus(i).Node.Stream
 			hashes := map[int]string{i: mark.Hash}
-			maps.Copy(hashes, seen[mark.Index])
+			maps.Copy(hashes, seen[mark.Index]) // an earlier hash of the same node stays, so that it is compared too
 			seen[mark.Index] = hashes
 			for other, hash := range hashes {
 				if hash != mark.Hash {

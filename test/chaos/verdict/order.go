@@ -44,7 +44,8 @@ func (h *History) checkMessage(r *Report, m Message, firsts []first) {
 	missed := false      // one of them has never reconnected
 	for i, s := range h.Subscribers {
 		if firsts[i].of(m) == 0 {
-			without, missed = append(without, s.Name), missed || len(s.Conns) == 1
+			without = append(without, s.Name)
+			missed = missed || len(s.Conns) == 1
 		}
 	}
 	p, sent, having := &h.Publishers[m.Publisher], h.sent(m), len(firsts)-len(without)
