@@ -20,8 +20,10 @@ var (
 	ErrClosed = errors.New("foxmq: closed")
 	// ErrUncertain means that the context or the server ended after a message was accepted. The message may or may not be ordered.
 	ErrUncertain = errors.New("foxmq: the message may or may not be ordered")
-	// ErrPass is returned by Hooks.Authenticate to leave the decision to the next hook, or else to the configured users.
+	// ErrPass is returned by Hooks.Authenticate and Hooks.Auth to leave the decision to the next hook, or else to the configured users.
 	ErrPass = errors.New("foxmq: the hook leaves this login to the next hook or the configured users")
+	// ErrContinue is returned by Hooks.Auth to send Exchange.Reply to the client, and be called again with the client's answer.
+	ErrContinue = errors.New("foxmq: the login needs another step")
 	// ErrNotConnected is returned by Server.Disconnect if no node has a client with the given id.
 	ErrNotConnected = errors.New("foxmq: the client is not connected")
 )

@@ -27,6 +27,10 @@ type Hooks struct {
 	// configured users. Any other error refuses the client; a *ReasonError sets the reason code.
 	Authenticate func(ctx context.Context, l *Login) (*Grant, error)
 
+	// Auth implements authentication methods of MQTT 5. It is called for a CONNECT that names a method, and for each AUTH packet. It returns
+	// ErrContinue, or decides in place of Authenticate. For other methods than its own it must return ErrPass and leave x unchanged.
+	Auth func(ctx context.Context, x *Exchange) (*Grant, error)
+
 	// Publish is called for each message before it is ordered, and for a client's will when the client connects. It may change every field
 	// but QoS. To change a slice, it must assign a new one and not write into the old one. An error refuses the message; a *ReasonError sets
 	// the reason code. The message and its payload are valid only until the function returns.
@@ -59,6 +63,19 @@ type Login struct {
 	ClientInfo      // User is the name that the client claims
 	Certified  bool // the client has proven its user name with a certificate
 	Password   []byte
+	// Method is "" for an ordinary login. With "OAUTH2-JWT", Password is the token, which is not verified yet. With "SCRAM-SHA-256", the
+	// client has proven that it knows the password of User.
+	Method string
+}
+
+// Exchange is a step of a login with an authentication method. A connected client may log in again, as the same user; the new Grant then
+// replaces its rules and its expiry.
+type Exchange struct {
+	ClientInfo // User is the name in CONNECT, or the user of a connected client
+	Method     string
+	Data       []byte // the client's Authentication Data
+	Reply      []byte // the hook may set this to the Authentication Data of the answer, up to 65,535 bytes
+	State      any    // nil in the first step of a login; then whatever the hook has stored here
 }
 
 // Grant describes what a client may do after its login. The client's node enforces the grant until the connection ends.
@@ -101,6 +118,9 @@ func brokerHooks(sets []Hooks) broker.Hooks {
 		if h.Authenticate != nil {
 			to.Authenticate = all.authenticate
 		}
+		if h.Auth != nil {
+			to.Auth = all.auth
+		}
 		if h.Publish != nil {
 			to.Publish = all.publish
 		}
@@ -124,13 +144,32 @@ func brokerHooks(sets []Hooks) broker.Hooks {
 type hookList []Hooks
 
 func (all hookList) authenticate(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
-	login := &Login{ClientInfo: ClientInfo(a.ClientInfo), Certified: a.Certified, Password: a.Password}
+	login := &Login{ClientInfo: ClientInfo(a.ClientInfo), Certified: a.Certified, Password: a.Password, Method: a.Method}
 	g, err := (*Grant)(nil), ErrPass
 	for _, h := range all {
 		if h.Authenticate != nil && errors.Is(err, ErrPass) {
 			g, err = h.Authenticate(ctx, login)
 		}
 	}
+	return toBrokerGrant(g, err)
+}
+
+func (all hookList) auth(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	x := &Exchange{ClientInfo: ClientInfo(a.ClientInfo), Method: a.Method, Data: a.Data, State: a.State}
+	g, err := (*Grant)(nil), ErrPass
+	for _, h := range all {
+		if h.Auth != nil && errors.Is(err, ErrPass) {
+			g, err = h.Auth(ctx, x)
+		}
+	}
+	if a.Reply, a.State = x.Reply, x.State; errors.Is(err, ErrContinue) {
+		return nil, broker.ErrContinue
+	}
+	return toBrokerGrant(g, err)
+}
+
+// toBrokerGrant converts the result of a login hook.
+func toBrokerGrant(g *Grant, err error) (*broker.Grant, error) {
 	if errors.Is(err, ErrPass) {
 		return nil, broker.ErrPass
 	}

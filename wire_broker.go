@@ -34,6 +34,7 @@ func (i *instance) brokerConfig() broker.Config {
 
 		Level:          func() uint64 { return i.node.Node().Level() },
 		UserLimits:     i.userLimits,
+		SCRAM:          i.scramStep,
 		Access:         i.access,
 		AllowAnonymous: i.allowAnonymous,
 		IgnoreNames:    i.ignoresNames,
@@ -135,14 +136,31 @@ type fileUsers struct{ store *users.Store }
 
 // Authenticate implements broker.Authenticator.
 func (g fileUsers) Authenticate(ctx context.Context, from netip.Addr, user string, password []byte) (broker.Login, error) {
-	login, err := g.store.Authenticate(ctx, from, user, password)
-	switch {
-	case errors.Is(err, users.ErrBusy):
-		return nil, broker.ErrBusy
-	case err != nil:
-		return nil, err
+	return g.store.Authenticate(ctx, from, user, password)
+}
+
+// scramStep runs a step of SCRAM-SHA-256 for a user of users.toml or of the cluster.
+func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+	x, begun := a.State.(*users.SCRAM)
+	if !begun {
+		x, challenge, err := i.users.BeginSCRAM(a.Data, i.clusterUsers.Hash)
+		if err != nil {
+			return nil, &mqtt.Error{Code: mqtt.BadUserNameOrPassword, Detail: "want SCRAM's first message, without channel binding"}
+		}
+		if a.User, a.Reply, a.State = x.User, challenge, x; x.Hash == nil && i.silent() {
+			return nil, users.ErrWrong // a challenge would show anybody that a broker is here
+		}
+		return nil, broker.ErrContinue
 	}
-	return login, nil
+	login, signature, err := x.Finish(ctx, a.Address, a.Data)
+	if x.Hash == nil && errors.Is(err, users.ErrWrong) {
+		return nil, &mqtt.Error{Code: mqtt.BadUserNameOrPassword, Detail: "the user is unknown, or its password was set without --scram"}
+	}
+	if a.Reply = signature; err != nil || i.users.Knows(x.User) {
+		return &broker.Grant{Login: login}, err
+	}
+	account, err := i.clusterUsers.Proven(x.User, x.Hash)
+	return &broker.Grant{Account: account}, err
 }
 
 // askSources authenticates a login with the external user sources and the users that the cluster stores. It returns broker.ErrPass if the

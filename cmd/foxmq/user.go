@@ -44,7 +44,7 @@ users are skipped. A secret cannot be shown again later.`,
 				return err
 			}
 			if secrets.namesFile != "" {
-				return addDevicesToFile(cmd, secrets.namesFile, path, mode == "truncate")
+				return secrets.addDevicesToFile(cmd, path, mode == "truncate")
 			}
 			console := newConsole(cmd)
 			name, err := console.name(args, users.CheckNewName)

@@ -25,12 +25,22 @@ import (
 type secretFlags struct {
 	hash      string // for an operator who has only the hash of a password
 	generate  bool
+	scram     bool
 	namesFile string // the file with the names of the users to add; if empty, an argument names one user
 }
 
 func (f *secretFlags) bind(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.hash, "hash", "", "with --cluster, an existing `HASH` to use instead of a password: bcrypt, PBKDF2 or Mosquitto's format")
 	cmd.Flags().BoolVar(&f.generate, "generate-secret", false, "generate a random password, which nodes can check quickly, and print it once; meant for devices")
+	cmd.Flags().BoolVar(&f.scram, "scram", false, "store a hash with which the user can also log in by SCRAM-SHA-256; repeat this with each new password")
+}
+
+// newSecret returns a random secret and its hash.
+func (f *secretFlags) newSecret() (secret, hash string) {
+	if secret, hash = users.NewSecret(); f.scram {
+		hash = passwords.NewSCRAM([]byte(secret))
+	}
+	return secret, hash
 }
 
 // check rejects arguments and flags that conflict with these flags.
@@ -42,6 +52,8 @@ func (f *secretFlags) check(cmd *cobra.Command, args []string) error {
 		return usagef("--generate-secret takes the place of PASSWORD: want a USERNAME only")
 	case (f.generate || f.namesFile != "") && cmd.Flags().Changed("hash"):
 		return usagef("--hash cannot be used with generated secrets")
+	case f.hash != "" && f.scram:
+		return usagef("--scram needs the password, so it cannot be used with --hash")
 	case f.hash != "" && len(args) != 1:
 		return usagef("--hash takes the place of PASSWORD: want a USERNAME only")
 	}
@@ -56,7 +68,7 @@ func (f *secretFlags) onCluster(checkName func(string) error, send func(cmd *cob
 			return err
 		}
 		if f.namesFile != "" {
-			return addDevicesToCluster(cmd, node, f.namesFile)
+			return f.addDevicesToCluster(cmd, node)
 		}
 		return f.setPassword(cmd, args, checkName, func(name, hash string) error { return send(cmd, node, name, hash) })
 	}
@@ -83,7 +95,7 @@ func (f *secretFlags) setPassword(cmd *cobra.Command, args []string, checkName f
 // instead; the caller prints the secret once the hash is stored.
 func (f *secretFlags) hashFor(c *console, args []string) (secret, hash string, err error) {
 	if f.generate {
-		secret, hash = users.NewSecret()
+		secret, hash = f.newSecret()
 		return secret, hash, nil
 	}
 	if f.hash != "" {
@@ -99,6 +111,9 @@ func (f *secretFlags) hashFor(c *console, args []string) (secret, hash string, e
 	password, err := c.password(args)
 	if err != nil {
 		return "", "", err
+	}
+	if f.scram {
+		return "", passwords.NewSCRAM([]byte(password)), nil
 	}
 	return "", users.Hash([]byte(password)), nil
 }
@@ -166,8 +181,8 @@ func printSecrets(out io.Writer, rows ...[]string) error {
 
 // addDevicesToFile adds a user with a new secret for each name in namesFile. It prints the secrets before it writes their hashes, so that a
 // failure to print, as with a closed pipe, leaves no users whose secrets nobody knows.
-func addDevicesToFile(cmd *cobra.Command, namesFile, path string, truncate bool) error {
-	names, err := readNames(cmd, namesFile)
+func (f *secretFlags) addDevicesToFile(cmd *cobra.Command, path string, truncate bool) error {
+	names, err := readNames(cmd, f.namesFile)
 	if err != nil {
 		return err
 	}
@@ -186,7 +201,7 @@ func addDevicesToFile(cmd *cobra.Command, namesFile, path string, truncate bool)
 	}
 	rows, added := make([][]string, len(names)), make([]users.Credential, len(names))
 	for i, name := range names {
-		secret, hash := users.NewSecret()
+		secret, hash := f.newSecret()
 		rows[i], added[i] = []string{name, secret}, users.Credential{Name: name, Hash: hash}
 	}
 	if err := printSecrets(cmd.OutOrStdout(), rows...); err != nil {
@@ -201,8 +216,8 @@ func addDevicesToFile(cmd *cobra.Command, namesFile, path string, truncate bool)
 
 // addDevicesToCluster adds a user with a new secret for each name, and prints the secret once the cluster has stored the user. After an
 // error it sends no more requests, but waits for those under way, whose secrets would otherwise be lost.
-func addDevicesToCluster(cmd *cobra.Command, node *adminClient, namesFile string) error {
-	names, err := readNames(cmd, namesFile)
+func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *adminClient) error {
+	names, err := readNames(cmd, f.namesFile)
 	if err != nil {
 		return err
 	}
@@ -226,7 +241,7 @@ func addDevicesToCluster(cmd *cobra.Command, node *adminClient, namesFile string
 			if ctx.Err() != nil {
 				return nil
 			}
-			secret, hash := users.NewSecret()
+			secret, hash := f.newSecret()
 			_, err := node.ask(context.WithoutCancel(ctx), http.MethodPost, usersPath, admin.User{Name: name, Hash: hash})
 			mu.Lock()
 			defer mu.Unlock()

@@ -22,7 +22,7 @@ type Authenticator interface {
 }
 
 // ErrBusy is returned by an Authenticator when too many clients log in at once.
-var ErrBusy = errors.New("too many clients log in at once")
+var ErrBusy = users.ErrBusy
 
 // Login is a successful login. Its methods may be called from any goroutine and must not block.
 type Login interface {
@@ -53,7 +53,10 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 	if claimed := cmp.Or(proven, p.Username); claimed != "" && c.isBarred(claimed) {
 		return errBarred // before the password is checked, so that nobody can guess it from where the user is denied
 	}
-	if err := h.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
+	if p.AuthMethod != "" {
+		return h.logInByMethod(p, proven)
+	}
+	if err := h.applyGrant(c.callLoginHook(config.Hooks.Authenticate, config.Hooks.Timeout, c.attempt(p, proven))); !errors.Is(err, ErrPass) {
 		return err
 	}
 	stop := c.source.WatchHangUp(func() { c.close(0) })
@@ -70,7 +73,7 @@ func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 		proven, h.trusted = p.Username, true // the network vouches for the name, as a certificate would
 	}
 	patience := loginTimeouts * config.ConnectTimeout
-	if err := h.callLoginHook(config.Accounts, patience, c.attempt(p, proven)); !errors.Is(err, ErrPass) {
+	if err := h.applyGrant(c.callLoginHook(config.Accounts, patience, c.attempt(p, proven))); !errors.Is(err, ErrPass) {
 		return err
 	}
 	if c.user = proven; c.user != "" || h.trusted {
@@ -81,29 +84,20 @@ func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 		allowed = c.broker.config.IgnoreNames
 	}
 	if allowed() {
-		c.login = anonymous{allowed}
+		c.first.login = anonymous{allowed}
 		return nil
 	}
 	if p.Username == "" {
 		c.broker.counters.badLogins.Add(1)
 		return &mqtt.Error{Code: mqtt.NotAuthorized}
 	}
-	var login Login
-	err := c.newCall(patience).RunBlocking(func(ctx context.Context) (err error) {
-		login, err = c.broker.config.Users.Authenticate(ctx, c.address, p.Username, p.Password)
-		return err
-	})
-	switch {
-	case errors.Is(err, errHook):
-		return err
-	case errors.Is(err, ErrBusy):
-		return &mqtt.Error{Code: mqtt.QuotaExceeded}
-	case err != nil:
-		c.broker.counters.badLogins.Add(1)
-		return &mqtt.Error{Code: mqtt.BadUserNameOrPassword}
-	}
-	c.user, c.login = p.Username, login
-	return nil
+	return h.applyGrant(c.callLoginHook(c.broker.checkPassword, patience, c.attempt(p, "")))
+}
+
+// checkPassword asks Config.Users, in the form of a login hook.
+func (b *Broker) checkPassword(ctx context.Context, a *Attempt) (*Grant, error) {
+	login, err := b.config.Users.Authenticate(ctx, a.Address, a.User, a.Password)
+	return &Grant{Login: login}, err
 }
 
 var errBarred = &mqtt.Error{Code: mqtt.NotAuthorized, Detail: "denied by an access rule in users.toml, or by a revocation list"}
@@ -144,9 +138,15 @@ type Attempt struct {
 	ClientInfo        // ClientInfo.User is the name in the client's certificate, or else the one in CONNECT
 	Certified  bool   // User comes from a client certificate
 	Password   []byte // read-only
+
+	// The other fields are for a login with an authentication method, all of whose steps get the same Attempt.
+	Method string
+	Data   []byte // the client's latest Authentication Data
+	Reply  []byte // set by the method: the Authentication Data of the answer
+	State  any    // the method's own
 }
 
-// Grant describes what a client may do after its login. It applies until the connection ends; only an Account can change the permissions.
+// Grant describes what a client may do after its login. It applies until the connection ends, or the client authenticates again.
 type Grant struct {
 	User string // replaces Attempt.User; "" keeps it
 	// NameIsToken means that the client sent a secret token as its user name, so the name must not be shown.
@@ -157,6 +157,8 @@ type Grant struct {
 	Open  bool
 	// Account replaces Rules for a client whose permissions may change while it is connected; nil for others.
 	Account Account
+	// Login makes a grant without an Account revocable. It may be nil.
+	Login Login
 	// Limits replace the user's limits from this login on. For a field that is zero, the limit in Config applies.
 	Limits UserLimits
 	// Expires is when the client is disconnected (0xA0); zero means never.
@@ -183,11 +185,11 @@ func (c *client) attempt(p *mqtt.Connect, proven string) *Attempt {
 	}
 }
 
-// callLoginHook calls a login hook. It returns ErrPass if the hook is nil or leaves the decision to the next source of logins.
-func (h *handshake) callLoginHook(hook func(context.Context, *Attempt) (*Grant, error), timeout time.Duration, a *Attempt) error {
-	c := h.client
+// callLoginHook calls a login hook, and returns its grant with User and Login filled in. The error is ErrPass if the hook is nil or leaves the
+// decision to the next source of logins.
+func (c *client) callLoginHook(hook func(context.Context, *Attempt) (*Grant, error), timeout time.Duration, a *Attempt) (*Grant, error) {
 	if hook == nil {
-		return ErrPass
+		return nil, ErrPass
 	}
 	var grant *Grant
 	err := c.newCall(timeout).RunBlocking(func(ctx context.Context) (err error) {
@@ -197,14 +199,15 @@ func (h *handshake) callLoginHook(hook func(context.Context, *Attempt) (*Grant, 
 	var refusal *mqtt.Error
 	switch {
 	case err == nil:
-		c.user = a.User
-		return h.applyGrant(grant)
-	case errors.Is(err, ErrPass), errors.Is(err, errHook):
-		return err
+		g := *cmp.Or(grant, &Grant{})
+		g.User, g.Login = cmp.Or(g.User, a.User), cmp.Or[Login](g.Account, g.Login)
+		return &g, nil
+	case errors.Is(err, ErrPass), errors.Is(err, ErrContinue), errors.Is(err, errHook):
+		return nil, err
 	case errors.Is(err, ErrBusy):
-		return &mqtt.Error{Code: mqtt.QuotaExceeded}
+		return nil, &mqtt.Error{Code: mqtt.QuotaExceeded}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return &mqtt.Error{Code: mqtt.ServerUnavailable}
+		return nil, &mqtt.Error{Code: mqtt.ServerUnavailable}
 	case errors.As(err, &refusal) && connectRefusals[refusal.Code]:
 	default:
 		refusal = &mqtt.Error{Code: mqtt.BadUserNameOrPassword}
@@ -212,35 +215,56 @@ func (h *handshake) callLoginHook(hook func(context.Context, *Attempt) (*Grant, 
 	if offences[refusal.Code] {
 		c.broker.counters.badLogins.Add(1)
 	}
-	return refusal
+	return nil, refusal
 }
 
-// applyGrant applies a grant to the client; nil changes nothing.
-func (h *handshake) applyGrant(g *Grant) error {
+// applyGrant applies the result of callLoginHook to a client that is connecting.
+func (h *handshake) applyGrant(g *Grant, err error) error {
+	if err != nil {
+		return err
+	}
 	c := h.client
-	if g == nil {
-		return nil
+	c.user, h.nameIsToken, h.granted = g.User, g.NameIsToken, g.Limits
+	c.expireAt(g.Expires)
+	c.first, err = c.standingOf(g)
+	return err
+}
+
+// standing is a client's login with its permissions.
+type standing struct {
+	login  Login // nil if the login cannot be revoked (a login by certificate, or by a hook without an Account)
+	rights Authorizer
+}
+
+func (s *standing) revoked() bool { return s.login != nil && !s.login.Stands() }
+
+// standing returns the client's latest login.
+func (c *client) standing() *standing {
+	if c.exchange == nil {
+		return &c.first
 	}
-	h.nameIsToken = g.NameIsToken
-	if g.User != "" {
-		c.user = g.User
-	}
-	if g.Rules != nil || g.Open {
-		rules, err := users.NewRules(g.Rules, g.Open)
-		if err != nil {
+	return cmp.Or(c.exchange.renewed.Load(), &c.first)
+}
+
+func (c *client) standingOf(g *Grant) (s standing, err error) {
+	s = standing{g.Login, cmp.Or[Authorizer](g.Account, c.broker.config.Permissions)}
+	if g.Account == nil && (g.Rules != nil || g.Open) {
+		if s.rights, err = users.NewRules(g.Rules, g.Open); err != nil {
 			c.logTo(c.broker.config.Log, zap.ErrorLevel, "hook granted invalid rules; client refused", zap.Error(err))
-			return errHook
+			return s, errHook
 		}
-		c.rights = rules
 	}
-	if g.Account != nil {
-		c.login, c.rights = g.Account, g.Account
+	return s, nil
+}
+
+// expireAt sets when the client's login expires; zero means never.
+func (c *client) expireAt(at time.Time) {
+	if c.expires != nil {
+		c.expires.Stop()
 	}
-	h.granted = g.Limits
-	if !g.Expires.IsZero() {
-		c.expires = time.AfterFunc(time.Until(g.Expires), func() { c.expel(mqtt.MaximumConnectTime) })
+	if !at.IsZero() {
+		c.expires = time.AfterFunc(time.Until(at), func() { c.expel(mqtt.MaximumConnectTime) })
 	}
-	return nil
 }
 
 // expel disconnects a client whose login or permission is no longer valid.

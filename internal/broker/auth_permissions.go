@@ -28,10 +28,10 @@ func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { retur
 // decide checks a permission of the client, with the same function that `foxmq user may` uses.
 func (c *client) decide(q users.Question) users.Verdict {
 	q.User, q.Client, q.Program = c.user, c.id, c.program != nil
-	v := q.Decide(c.rights)
+	v := q.Decide(c.standing().rights)
 	if v.May && c.broker.config.Sparkplug { // whatever concerns a certificate needs the same right to its birth
 		if q.Topic = topic.Births(q.Topic); q.Topic != "" {
-			v.May = q.Decide(c.rights).May
+			v.May = q.Decide(c.standing().rights).May
 		}
 	}
 	return v
@@ -59,7 +59,7 @@ func (c *client) mayGet(m *replica.Message, queue string) bool {
 	if queue == "" {
 		return m.Direct || c.mayReceive(m.Topic, m.Properties)
 	}
-	if (!c.checkDeliveries.Load() || c.rights.MayTake(c.user, c.id, queue, m.Topic)) && c.mayReceiveOriginal(m.Topic, m.Properties) {
+	if (!c.checkDeliveries.Load() || c.standing().rights.MayTake(c.user, c.id, queue, m.Topic)) && c.mayReceiveOriginal(m.Topic, m.Properties) {
 		return true
 	}
 	c.broker.counters.deniedDeliveries.Add(1)
@@ -100,7 +100,7 @@ func (b *Broker) followUsers(ctx context.Context) {
 // recheckLogin disconnects a client that could no longer log in, because its user is gone or has a new password, anonymous clients are no
 // longer allowed, or it is barred. Only the last applies to logins by certificate, and to those by hook without an Account.
 func (c *client) recheckLogin() {
-	if c.login != nil && !c.login.Stands() || c.isBarred(c.user) {
+	if c.standing().revoked() || c.isBarred(c.user) {
 		c.expel(mqtt.NotAuthorized)
 	}
 }
@@ -149,7 +149,7 @@ func (c *client) unsubscribe(filters []string) {
 // mayReceive reports whether the client may be sent a message on the topic. The topic is checked only if checkDeliveries is set: when one
 // of the client's filters also matches topics that the client may not read, or permissions have changed since it subscribed.
 func (c *client) mayReceive(name string, properties []byte) bool {
-	if (!c.checkDeliveries.Load() || c.rights.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
+	if (!c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
 		return true
 	}
 	c.broker.counters.deniedDeliveries.Add(1)
@@ -172,7 +172,7 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 		if key != replica.RefusedFrom {
 			continue
 		}
-		if may := c.rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original); !may || !strings.HasPrefix(original, replica.RefusedPrefix) {
+		if may := c.standing().rights.MayReceive(c.user, c.id, original) && c.mayReceiveBirth(original); !may || !strings.HasPrefix(original, replica.RefusedPrefix) {
 			return may // otherwise a second bridge has failed to pass on such a message, and the next match is the first bridge's
 		}
 	}
@@ -182,5 +182,5 @@ func (c *client) mayReceiveOriginal(name string, properties []byte) bool {
 // mayReceiveBirth returns false for a Sparkplug certificate whose birth the client may not read.
 func (c *client) mayReceiveBirth(name string) bool {
 	birth, ok := strings.CutPrefix(name, topic.CertificatePrefix)
-	return !ok || !c.broker.config.Sparkplug || c.rights.MayReceive(c.user, c.id, birth)
+	return !ok || !c.broker.config.Sparkplug || c.standing().rights.MayReceive(c.user, c.id, birth)
 }

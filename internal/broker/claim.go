@@ -198,7 +198,7 @@ func (o *outgoing) withdrawn() bool {
 
 // recheckClaim reports whether the client still has the right to claim the name, and disconnects it if not.
 func (c *client) recheckClaim(name string) bool {
-	if !c.checkDeliveries.Load() || c.rights.MayReceive(c.user, c.id, topic.ClaimPrefix+name) {
+	if !c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, topic.ClaimPrefix+name) {
 		return true
 	}
 	c.expel(mqtt.NotAuthorized)

@@ -55,15 +55,15 @@ type client struct {
 	program          *program // the embedding program that owns the client; nil for network clients
 	user             string
 	userQuota        *quota.User // nil until the client has logged in
-	login            Login       // nil if the login cannot be revoked (a login by certificate, or by a hook without an Account)
-	expires          *time.Timer // ends the connection when the login expires; nil if it never does
-	rights           Authorizer
-	maxPacket        int        // the client's Maximum Packet Size; 0 means no limit
-	expiry           uint32     // the granted session expiry interval, in seconds
-	mayExtendSession bool       // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
-	endMatters       bool       // the client has a will, or a session that may outlive the connection
-	askedKeepAlive   uint16     // seconds, as in CONNECT
-	endWaiter        *endWaiter // set if endMatters
+	first            standing    // the login at CONNECT; see client.standing
+	exchange         *exchange   // nil unless CONNECT has named an authentication method
+	expires          *time.Timer // ends the connection when the login expires; may be nil; only the reader uses it
+	maxPacket        int         // the client's Maximum Packet Size; 0 means no limit
+	expiry           uint32      // the granted session expiry interval, in seconds
+	mayExtendSession bool        // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
+	endMatters       bool        // the client has a will, or a session that may outlive the connection
+	askedKeepAlive   uint16      // seconds, as in CONNECT
+	endWaiter        *endWaiter  // set if endMatters
 	limits           session.Limits
 
 	info     *ClientInfo // passed to hooks; nil if there are none
@@ -103,9 +103,9 @@ func newClient(b *Broker, conn net.Conn) *client {
 	c.outbox.client, c.outbox.change.L = c, &c.outbox.mu
 	c.backlog.client, c.backlog.change.L = c, &c.backlog.mu
 	c.source.Init(conn, c, c.initialLimits.MaxPacketSize, b.turns, fair.Key{Address: fair.Host(c.address), Client: c.number})
-	c.program, c.rights = programOf(conn), b.config.Permissions
+	c.program, c.first.rights = programOf(conn), b.config.Permissions
 	if c.program != nil {
-		c.rights = everythingAllowed{}
+		c.first.rights = everythingAllowed{}
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
@@ -145,15 +145,13 @@ func (c *client) cleanUp(err error) {
 		c.reportOffence(c.isOffence(err))
 		c.broker.counters.clients.Add(-1)
 	}
-	if c.expires != nil {
-		c.expires.Stop()
-	}
+	c.expireAt(time.Time{})
 	c.source.Turn.End()
 	c.source.EndWatch()
 	c.log("client disconnected", zap.Error(err))
 	c.leaveQuota()
-	if c.login != nil {
-		c.login.Leave()
+	if login := c.standing().login; login != nil {
+		login.Leave()
 	}
 	c.end(err)
 	if c.served {

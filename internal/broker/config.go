@@ -53,6 +53,8 @@ type Config struct {
 	// Accounts decides about a login if Hooks.Authenticate is nil or returns ErrPass. Its results mean the same as that hook's results. It
 	// has the same time limit as Users; see ConnectTimeout. If it is nil, Users checks those logins.
 	Accounts func(ctx context.Context, a *Attempt) (*Grant, error)
+	// SCRAM runs a step of SCRAM-SHA-256, as Hooks.Auth does for other methods. Its grant has a Login or an Account. Nil refuses the method.
+	SCRAM func(ctx context.Context, a *Attempt) (*Grant, error)
 	// Access reports whether a client is refused whatever its credentials, or needs no password; nil means neither. It must not block.
 	Access func(conn net.Conn, user, clientID string, from netip.Addr) (denied, trusted bool)
 	// Permissions decides what a user may do; nil allows everything.

@@ -106,9 +106,6 @@ var errNoConnect = errors.New("first packet is not CONNECT")
 // check decides whether this node accepts the client. The state machine may still refuse it.
 func (h *handshake) check(p *mqtt.Connect) error {
 	c := h.client
-	if p.AuthMethod != "" {
-		return &mqtt.Error{Code: mqtt.BadAuthenticationMethod}
-	}
 	if err := h.identify(p); err != nil {
 		return err
 	}
@@ -297,6 +294,9 @@ func (h *handshake) buildConnack(p *mqtt.Connect, keepAlive uint16) *mqtt.Connac
 	if p.ClientID == "" {
 		ack.AssignedClientID = c.id
 	}
+	if x := c.exchange; x != nil {
+		ack.AuthMethod, ack.AuthData, x.attempt = x.method, x.attempt.Reply, nil
+	}
 	if greet := c.broker.config.Greet; greet != nil {
 		ack.UserProperties = greet(c.id)
 	}
@@ -325,7 +325,7 @@ type willDropper interface{ DropsDeniedWill() bool }
 
 // dropsWill reports whether a will that is not permitted is dropped, and logs it if so.
 func (c *client) dropsWill(p *mqtt.Connect) bool {
-	if l, ok := c.login.(willDropper); !ok || !l.DropsDeniedWill() {
+	if l, ok := c.first.login.(willDropper); !ok || !l.DropsDeniedWill() {
 		return false
 	}
 	c.broker.counters.deniedPublishes.Add(1)

@@ -192,7 +192,7 @@ func (d *dispatcher) admit(c *client, stored *replica.Session) {
 		d.broker.counters.bannedConnects.Add(1)
 		c.refuse(&mqtt.Error{Code: mqtt.Banned})
 		return
-	case c.login != nil && !c.login.Stands(), c.isBarred(c.user):
+	case c.standing().revoked(), c.isBarred(c.user):
 		d.broker.counters.expelled.Add(1)
 		c.refuse(&mqtt.Error{Code: mqtt.NotAuthorized})
 		return

@@ -24,10 +24,12 @@ import (
 // The context ends after Timeout, and when the connection is closed. If a function panics, or does not return within a second
 // after its context has ended, its client is disconnected. Other clients are not affected, and Run does not wait for the function.
 type Hooks struct {
-	// Authenticate decides about every login, including anonymous clients and those with a certificate. A nil Grant
+	// Authenticate decides about every login that Auth does not, including anonymous clients and those with a certificate. A nil Grant
 	// means the permissions and limits in Config. ErrPass leaves the decision to Config; any other error refuses the
 	// client, with the reason code if it is an *mqtt.Error.
 	Authenticate func(ctx context.Context, a *Attempt) (*Grant, error)
+	// Auth runs a step of an authentication method. It returns ErrContinue, or a result as Authenticate does.
+	Auth func(ctx context.Context, a *Attempt) (*Grant, error)
 	// Publish is called before a message is submitted, and for a client's will at CONNECT. It may change the message, except for
 	// its QoS, or refuse it with an error; an *mqtt.Error sets the reason code. It must replace byte slices rather than write into
 	// them. Permissions are checked before the call, not after it.

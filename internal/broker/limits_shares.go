@@ -51,7 +51,7 @@ func (b *Broker) poolState(p quota.Pool, used int64) share.Pool {
 // reservedConnections returns how many connections are kept free for other users when one user takes all that it can. The number is small,
 // because operators plan with the node's connection limit and expect a single user to be able to come close to it.
 func (b *Broker) reservedConnections(limit int64) int64 {
-	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.IgnoreNames() { // if names are ignored, all clients are one user
+	if limit < 4 || b.config.Hooks.Authenticate == nil && b.config.Hooks.Auth == nil && b.config.IgnoreNames() { // if names are ignored, all clients are one user
 		return 0
 	}
 	return (limit + 63) / 64

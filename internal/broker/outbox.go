@@ -97,7 +97,7 @@ func (o *outbox) sendOrClose(p mqtt.Packet, now bool) {
 func (o *outbox) queueControl(p mqtt.Packet, now bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.phase != connected {
+	if o.phase == closing || o.phase == connecting && p.Type() != mqtt.TypeAuth {
 		return true
 	}
 	before := len(o.control)

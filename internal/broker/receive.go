@@ -71,8 +71,10 @@ func (c *client) handle(packet mqtt.Packet) error {
 		return c.reply(&mqtt.Pingresp{})
 	case *mqtt.Disconnect:
 		return c.onDisconnect(p)
+	case *mqtt.Auth:
+		return c.onAuth(p)
 	default:
-		// A second CONNECT [MQTT-3.1.0-2], an unexpected AUTH, or a packet that only servers send.
+		// A second CONNECT [MQTT-3.1.0-2], or a packet that only servers send.
 		return &mqtt.Error{Code: mqtt.ProtocolError}
 	}
 }

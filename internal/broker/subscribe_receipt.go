@@ -89,10 +89,10 @@ func (c *client) permitReceipt(m *leaf.Item) error {
 		return nil
 	}
 	qos := slices.IndexFunc([]byte{0, 1, 2}, func(qos byte) bool {
-		_, all := c.rights.MayRead(c.user, c.id, m.Topic, qos)
+		_, all := c.standing().rights.MayRead(c.user, c.id, m.Topic, qos)
 		return all
 	})
-	if qos < 0 || !c.rights.MayReceive(c.user, c.id, m.Topic) || !c.mayReceiveOriginal(m.Topic, m.Properties) ||
+	if qos < 0 || !c.standing().rights.MayReceive(c.user, c.id, m.Topic) || !c.mayReceiveOriginal(m.Topic, m.Properties) ||
 		topic.IsDirect(m.Topic) { // no subscription matches a direct message
 		return errReceiptDenied
 	}

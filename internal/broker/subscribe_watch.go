@@ -128,7 +128,7 @@ func (d *dispatcher) queueUpdates(c *client, updates []update) {
 
 // entry returns the queue entry of an update. Ok is false if the client may not or cannot get it.
 func (u update) entry(c *client) (e session.Entry[outgoing], ok bool) {
-	if c.checkDeliveries.Load() && !c.rights.MayReceive(c.user, c.id, u.topic) {
+	if c.checkDeliveries.Load() && !c.standing().rights.MayReceive(c.user, c.id, u.topic) {
 		c.broker.counters.deniedDeliveries.Add(1)
 		return e, false
 	}

@@ -80,6 +80,9 @@ func (a *accounts) add(spelled, hash string, limit limitKeys) (key string, err e
 		return "", fmt.Errorf("user %q is there twice, in two spellings of Unicode", name)
 	}
 	h, err := passwords.ParseArgon2id(hash)
+	if strings.HasPrefix(hash, passwords.SCRAMPrefix) {
+		h, err = passwords.Parse(hash)
+	}
 	if err != nil {
 		return ".password-hash", fmt.Errorf("user %q: %w", name, err)
 	}

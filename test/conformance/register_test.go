@@ -24,6 +24,7 @@ func TestRegister(t *testing.T) {
 
 // besides are the tests of this package that are no scripts, and what they hold the server to.
 var besides = []citation{
+	{"conformance.TestAuth", "4.12.0-2 4.12.0-4 4.12.0-5 4.12.1-2", ""},
 	{"conformance.TestAccess", "3.1.3-1 3.1.4-2 3.2.2-7", "3.1.3-1 3.2.2-5 3.3.5-2"},
 	{
 		"conformance.TestMalformed",

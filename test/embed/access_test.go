@@ -30,10 +30,11 @@ type door struct {
 	certificate tls.Certificate
 }
 
+const doorKey = "a key of at least thirty-two bytes, for HMAC"
+
 func newDoor(t *testing.T, rules string) *door {
-	const key = "a key of at least thirty-two bytes, for HMAC"
 	secret, hash := users.NewSecret()
-	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "token"}).SignedString([]byte(key))
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "token"}).SignedString([]byte(doorKey))
 	kit.Must(t, err)
 	ca := newAuthority(t, "ca", nil)
 	d := &door{
@@ -41,7 +42,7 @@ func newDoor(t *testing.T, rules string) *door {
 		passwords: map[string]string{"file": secret, "cluster": secret, "token": token},
 	}
 	d.write(rules)
-	source := fmt.Sprintf("[[source]]\ntype = 'jwt'\nsecret = { file = '%s' }\n", put(t, d.dir, "hmac", key))
+	source := fmt.Sprintf("[[source]]\ntype = 'jwt'\nsecret = { file = '%s' }\n", put(t, d.dir, "hmac", doorKey))
 	d.Server, _ = run(t, foxmq.Options{
 		Dir: d.dir, AdminAddr: "127.0.0.1:0", AdminToken: adminToken,
 		SourcesFile:   put(t, d.dir, "foxmq.toml", source),

@@ -15,12 +15,15 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/xdg-go/scram"
 	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/text/unicode/norm"
 )
 
 // Hash is a password's hash, with the salt and parameters that are needed to check a password against it.
 type Hash struct {
+	SCRAM *scram.StoredCredentials // nil unless this is a SCRAM hash
+
 	text  string // identifies the hash
 	weak  string // why the password is easy to recover from the hash, such as "MD5"; "" if it is not
 	check func(password []byte) bool
@@ -60,6 +63,7 @@ var forms = []struct {
 	parse  func(text, rest string) (*Hash, error)
 }{
 	{"$argon2id$", func(text, _ string) (*Hash, error) { return ParseArgon2id(text) }},
+	{SCRAMPrefix, parseSCRAM},
 	{"$2a$", parseBcrypt},
 	{"$2b$", parseBcrypt},
 	{"$2y$", parseBcrypt},

@@ -55,6 +55,24 @@ func (s *Store) Authenticate(ctx context.Context, from netip.Addr, name string, 
 	return s.open(Login{user: u, password: a.Password, leave: leave}), nil
 }
 
+// Hash returns the hash of a user's password, or nil.
+func (s *Store) Hash(name string) *passwords.Hash {
+	if u := s.find(name); u != nil && name != users.Everyone {
+		return cmp.Or(s.account(u), &account{}).hash
+	}
+	return nil
+}
+
+// Proven logs in a client that has proven to know the password of a hash. The error is users.ErrWrong if the user no longer has that hash.
+func (s *Store) Proven(name string, h *passwords.Hash) (*Login, error) {
+	if u := s.find(name); u != nil {
+		if a := s.account(u); a != nil && a.hash != nil && a.hash.Equal(h) {
+			return s.open(Login{user: u, password: a.Password, leave: func() {}}), nil
+		}
+	}
+	return nil, users.ErrWrong
+}
+
 // open completes a Login and counts it as open.
 func (s *Store) open(l Login) *Login {
 	l.store, l.Live = s, l.rules
@@ -110,9 +128,9 @@ type renewal struct {
 	password []byte
 }
 
-// renew queues a renewal unless the hash is an Argon2id hash already.
+// renew queues a renewal unless the hash is an Argon2id hash already, or is needed for SCRAM.
 func (s *Store) renew(u *user, a *account, password []byte) {
-	if a.hash.Argon2id() || len(s.renewals) == cap(s.renewals) {
+	if a.hash.Argon2id() || a.hash.SCRAM != nil || len(s.renewals) == cap(s.renewals) {
 		return
 	}
 	select {

@@ -1,0 +1,181 @@
+package broker
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/users"
+)
+
+// The built-in methods of MQTT 5's enhanced authentication. The second name is that of Azure Event Grid.
+const (
+	methodSCRAM = "SCRAM-SHA-256"
+	methodJWT   = "OAUTH2-JWT"
+)
+
+// maxAuthSteps limits the packets that a client may send for one login.
+const maxAuthSteps = 16
+
+// ErrContinue is returned by Hooks.Auth and Config.SCRAM to send Attempt.Reply as a challenge, and be called again with the answer.
+var ErrContinue = errors.New("the login needs another step")
+
+var (
+	errAuthOutOfTurn = &mqtt.Error{Code: mqtt.ProtocolError, Detail: "the packet does not fit this step of the authentication"}
+	errAuthMethod    = &mqtt.Error{Code: mqtt.BadAuthenticationMethod}
+	errOtherUser     = &mqtt.Error{Code: mqtt.NotAuthorized, Detail: "the login names another user than the certificate or the first login"}
+)
+
+// exchange is the state of a client whose CONNECT has named an authentication method. Only the reader uses it, except for renewed.
+type exchange struct {
+	method  string
+	attempt *Attempt // the login in progress, or nil
+	steps   int
+	renewed atomic.Pointer[standing] // replaces client.first; nil until the client has authenticated again
+}
+
+// logInByMethod exchanges AUTH packets with the client until the login is decided. CONNACK carries the last reply.
+func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
+	c, a := h.client, h.client.attempt(p, "")
+	c.exchange = &exchange{method: p.AuthMethod, attempt: a}
+	for data := p.AuthData; ; {
+		g, err := c.authStep(data)
+		p.Username, p.Password = a.User, a.Password // the log names the one and hides the other
+		if !errors.Is(err, ErrContinue) {
+			if err = h.applyGrant(g, err); err == nil && proven != "" && users.Normal(proven) != users.Normal(c.user) {
+				return errOtherUser
+			}
+			return err
+		}
+		c.broker.conns.markEvictable(c, c.since+int64(evictAfter))
+		packet, err := c.source.Next()
+		if err != nil {
+			return err
+		}
+		c.broker.conns.unmarkEvictable(c)
+		switch answer, ok := packet.(*mqtt.Auth); {
+		case packet.Type() == mqtt.TypeDisconnect:
+			return errDisconnect
+		case !ok || answer.Code != mqtt.ContinueAuthentication: // [MQTT-4.12.0-3]
+			return errAuthOutOfTurn
+		case answer.AuthMethod != p.AuthMethod: // [MQTT-4.12.0-5]
+			return errAuthMethod
+		default:
+			data = answer.AuthData
+		}
+	}
+}
+
+// authStep passes the client's data to the method. If the error is ErrContinue, it has sent a challenge [MQTT-4.12.0-2].
+func (c *client) authStep(data []byte) (*Grant, error) {
+	x, a := c.exchange, c.exchange.attempt
+	if x.steps++; x.steps > maxAuthSteps {
+		return nil, errAuthOutOfTurn
+	}
+	a.Method, a.Data, a.Reply = x.method, bytes.Clone(data), nil
+	g, err := c.callMethod(a)
+	switch {
+	case len(a.Reply) > math.MaxUint16:
+		return nil, c.invalidHookResult("auth", "reply")
+	case !errors.Is(err, ErrContinue):
+	case a.User != "" && c.isBarred(a.User): // before the proof is checked, as for a password
+		return nil, errBarred
+	case !c.served && c.input.packet > 0: // a long CONNECT would stay in memory, but no longer count once the next packet is read
+		return nil, benignError{&mqtt.Error{Code: mqtt.PacketTooLarge, Detail: "a packet before a challenge may have 64 KiB"}}
+	case !c.outbox.queueControl(&mqtt.Auth{Code: mqtt.ContinueAuthentication, AuthMethod: x.method, AuthData: a.Reply}, true):
+		return nil, benignError{&mqtt.Error{Code: mqtt.PacketTooLarge}}
+	}
+	return g, err
+}
+
+// callMethod runs a step of the program's method, or of a built-in one. Hooks.Authenticate decides about the latter, too: a program may rely
+// on it to keep clients out.
+func (c *client) callMethod(a *Attempt) (*Grant, error) {
+	config := &c.broker.config
+	hooks, patience := &config.Hooks, loginTimeouts*config.ConnectTimeout
+	g, err := c.callLoginHook(hooks.Auth, hooks.Timeout, a)
+	switch {
+	case !errors.Is(err, ErrPass):
+		return g, err
+	case a.Method == methodJWT:
+		a.Password = a.Data
+		if g, err = c.callLoginHook(hooks.Authenticate, hooks.Timeout, a); errors.Is(err, ErrPass) {
+			g, err = c.callLoginHook(config.Accounts, patience, a)
+		}
+		if errors.Is(err, ErrPass) {
+			return c.callLoginHook(c.broker.checkPassword, patience, a) // so that an unknown user's refusal looks like any other
+		}
+		return g, err
+	case a.Method == methodSCRAM && config.SCRAM != nil:
+		if g, err = c.callLoginHook(config.SCRAM, patience, a); err != nil {
+			return nil, err
+		}
+		if own, err := c.callLoginHook(hooks.Authenticate, hooks.Timeout, a); !errors.Is(err, ErrPass) {
+			g.Login.Leave()
+			return own, err
+		}
+		return g, nil
+	}
+	return nil, errAuthMethod // [MQTT-4.12.0-1]
+}
+
+// onAuth handles a step of a connected client's new login. The old login applies meanwhile; a failure ends the connection [MQTT-4.12.1-2].
+func (c *client) onAuth(p *mqtt.Auth) error {
+	x := c.exchange
+	switch {
+	case x == nil, p.Code == mqtt.Success, (p.Code == mqtt.ReAuthenticate) != (x.attempt == nil):
+		return errAuthOutOfTurn
+	case p.AuthMethod != x.method: // [MQTT-4.12.1-1]
+		return errAuthMethod
+	case x.attempt == nil:
+		x.attempt, x.steps = c.attempt(&mqtt.Connect{Username: c.user}, ""), 0
+	}
+	g, err := c.authStep(p.AuthData)
+	if errors.Is(err, ErrContinue) {
+		return nil
+	}
+	if err == nil {
+		err = c.renew(g)
+	}
+	if err != nil {
+		c.logRefusal("re-authentication refused", zap.Error(err))
+		if c.isOffence(err) { // DISCONNECT lacks most of CONNACK's codes
+			c.expel(mqtt.NotAuthorized)
+		} else {
+			c.expel(mqtt.ServerBusy)
+		}
+		return err
+	}
+	done := &mqtt.Auth{AuthMethod: x.method, AuthData: x.attempt.Reply}
+	x.attempt = nil
+	return c.reply(done)
+}
+
+// renew replaces the permissions and the expiry of a connected client.
+func (c *client) renew(g *Grant) error {
+	unused := g.Login
+	defer func() {
+		if unused != nil {
+			unused.Leave()
+		}
+	}()
+	if users.Normal(g.User) != users.Normal(c.user) {
+		return errOtherUser
+	}
+	next, err := c.standingOf(g)
+	if err != nil {
+		return err
+	}
+	unused = c.standing().login
+	c.checkDeliveries.Store(true)
+	c.exchange.renewed.Store(&next)
+	c.expireAt(g.Expires)
+	c.recheckLogin()
+	c.source.Pause()
+	c.leaveGroups()
+	return nil
+}
