@@ -22,9 +22,11 @@ var (
 	ErrUncertain = errors.New("foxmq: the message may or may not be ordered")
 	// ErrPass is returned by Hooks.Authenticate and Hooks.Auth to leave the decision to the next hook, or else to the configured users.
 	ErrPass = errors.New("foxmq: the hook leaves this login to the next hook or the configured users")
+	// ErrNotFound means that there is no such user or queue.
+	ErrNotFound = errors.New("foxmq: there is no such user or queue")
 	// ErrContinue is returned by Hooks.Auth to send Exchange.Reply to the client, and be called again with the client's answer.
 	ErrContinue = errors.New("foxmq: the login needs another step")
-	// ErrNotConnected is returned by Server.Disconnect if no node has a client with the given id.
+	// ErrNotConnected is returned by Server.Disconnect if no node has a client with the given id, and by Server.PublishAs if this node has none.
 	ErrNotConnected = errors.New("foxmq: the client is not connected")
 )
 

@@ -16,11 +16,11 @@ import (
 )
 
 // Hooks are functions of the program that accept or refuse logins, messages and subscriptions, and observe events. Each may be nil.
-// They run on the client's own node, before ordering; an ordered message cannot be changed. So give the same Hooks to all nodes that
+// Most run on the client's own node, before ordering; an ordered message cannot be changed. So give the same Hooks to all nodes that
 // clients may use.
 //
 // Calls for one client never overlap, but calls for different clients do. A call's context ends after HookTimeout. If a call does not
-// return, or panics, the server closes only that client's connection. Hooks are not called for the program's own Clients.
+// return, or panics, the server closes only that client's connection. Hooks about a client skip the program's own Clients.
 type Hooks struct {
 	// Authenticate decides whether a client may log in, and what it may do from then on. A nil Grant and a nil error accept the client with
 	// the configured permissions of Login.User. ErrPass leaves the decision to the next element of Options.Hooks, and finally to the
@@ -45,6 +45,19 @@ type Hooks struct {
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m *Message)
+
+	// Subscribed and Unsubscribed observe, in the same way, each filter that a SUBSCRIBE has added or an UNSUBSCRIBE has removed. They are
+	// not called for subscriptions that resume or end with their session.
+	Subscribed   func(ctx context.Context, c *ClientInfo, s SubscribeRequest)
+	Unsubscribed func(ctx context.Context, c *ClientInfo, filter string)
+
+	// The remaining hooks observe the whole cluster, including the programs' own Clients: every running node calls them, one at a time and
+	// in the same order. Only messages that are dropped on a connection are reported by that connection's node alone. A node never waits
+	// for these hooks, and may miss events if they are slow or it restarts.
+	Dropped        func(ctx context.Context, d Drop)
+	WillSent       func(ctx context.Context, clientID string, will *Message)
+	SessionExpired func(ctx context.Context, clientID string)
+	Retained       func(ctx context.Context, m *Message) // without a payload, the topic's retained message was removed or has expired
 }
 
 // HookTimeout is how long a call of a hook may take.
@@ -126,6 +139,9 @@ func brokerHooks(sets []Hooks) broker.Hooks {
 		}
 		if h.Subscribe != nil {
 			to.Subscribe = all.subscribe
+		}
+		if h.Subscribed != nil || h.Unsubscribed != nil {
+			to.Subscription = all.subscription
 		}
 		if h.Connected != nil {
 			to.Connected = all.connected
@@ -250,6 +266,16 @@ func (all hookList) delivered(ctx context.Context, to *broker.ClientInfo, d brok
 	for _, h := range all {
 		if h.Delivered != nil {
 			h.Delivered(ctx, (*ClientInfo)(to), &m)
+		}
+	}
+}
+
+func (all hookList) subscription(ctx context.Context, c *broker.ClientInfo, filter string, qos byte, ended bool) {
+	for _, h := range all {
+		if ended && h.Unsubscribed != nil {
+			h.Unsubscribed(ctx, (*ClientInfo)(c), filter)
+		} else if !ended && h.Subscribed != nil {
+			h.Subscribed(ctx, (*ClientInfo)(c), SubscribeRequest{filter, qos})
 		}
 	}
 }

@@ -65,6 +65,8 @@ type Server struct {
 	log       *zap.Logger
 	inside    *listener.Handoff // passes connections from Dial, Client and Serve to the current instance
 	sources   *sources.Sources
+	hooks     broker.Hooks
+	events    *events
 	createdAt time.Time
 
 	// These fields are kept when the node restarts within the process (a new instance), so that operators' changes and logins survive.
@@ -87,6 +89,8 @@ func New(o Options) (*Server, error) {
 		return nil, fmt.Errorf("foxmq: %w", err)
 	}
 	s := &Server{options: o, log: logging.Zap(o.Logger), inside: listener.NewHandoff(), createdAt: time.Now(), changed: make(chan struct{})}
+	s.hooks = brokerHooks(o.Hooks)
+	s.events = newEvents(o.Hooks, &s.hooks, s.log.Named("hooks"))
 	if o.SourcesFile != "" {
 		var err error
 		if s.sources, err = sources.Load(o.SourcesFile, s.log.Named("sources")); err != nil {
@@ -106,6 +110,8 @@ func (s *Server) Run(ctx context.Context) error {
 	if again {
 		return errors.New("foxmq: Run was called twice")
 	}
+	stopEvents := s.events.start()
+	defer stopEvents()
 	err := s.runInstances(ctx)
 	s.sources.Close()
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {

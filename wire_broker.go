@@ -29,7 +29,7 @@ func (i *instance) brokerConfig() broker.Config {
 	o := i.options
 	c := broker.Config{
 		Stream: i.node.Pool(), State: i.node, Users: fileUsers{i.users}, Permissions: i.users, Watch: i.guard, Log: i.log.Named("mqtt::broker"),
-		SystemTime: i.node.SystemTime, Hooks: brokerHooks(o.Hooks), Accounts: i.askSources, Entries: i.keyValueChanged,
+		SystemTime: i.node.SystemTime, Hooks: i.server.hooks, Accounts: i.askSources, Entries: i.keyValueChanged,
 		Alone: func() bool { return !i.gossip.hasPeers() }, NamesUsers: func() bool { return i.node.Node().Level() >= level.Queues },
 
 		Level:          func() uint64 { return i.node.Node().Level() },

@@ -34,5 +34,5 @@ func (s *Server) orderAtShares(ctx context.Context, cmd replica.Command) (replic
 	if s.cfg.Host.Node().Level() < level.Shares {
 		return 0, fmt.Errorf("%w: this needs machine level %d; see `foxmq level`", ErrLevel, level.Shares)
 	}
-	return s.order(ctx, cmd)
+	return order(ctx, s.cfg.Broker, cmd)
 }

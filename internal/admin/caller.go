@@ -91,8 +91,9 @@ func seesPayloads(ctx context.Context) bool { return callerOf(ctx).Role == token
 
 // addLogField adds a detail to the log line of a change. Whole bodies are never logged, since they may hold secrets.
 func addLogField(ctx context.Context, key string, value any) {
-	c := callOf(ctx)
-	c.notes = append(c.notes, zap.String(key, fmt.Sprintf("%.300s", fmt.Sprint(value))))
+	if c, ok := ctx.Value(callKey{}).(*call); ok { // an embedding program makes no request
+		c.notes = append(c.notes, zap.String(key, fmt.Sprintf("%.300s", fmt.Sprint(value))))
+	}
 }
 
 // audit logs a request with its caller and its result.

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -55,15 +56,29 @@ type queueChange struct {
 }
 
 func (s *Server) queueRoutes() []route {
+	q := Queues{s.cfg.Host, s.cfg.Broker}
+	list := func(context.Context, *none) (QueueList, error) { return q.List() }
+	set := func(ctx context.Context, in *queueChange) (none, error) { return none{}, q.Set(ctx, in.Name, in.Body) }
+	remove := func(ctx context.Context, in *queueName) (none, error) { return none{}, q.Remove(ctx, in.Name) }
 	return routesIf(s.cfg.Host != nil,
-		operation("GET /v1/queues", tokens.Viewer, "List the queues", s.listQueues),
-		operation("PUT /v1/queues/{name}", tokens.Administrator, "Create a queue, or change its settings", ordered(s.setQueue)),
-		operation("DELETE /v1/queues/{name}", tokens.Administrator, "Remove a queue, or only its dead letters if the name ends in .dead", ordered(s.removeQueue)),
+		operation("GET /v1/queues", tokens.Viewer, "List the queues", list),
+		operation("PUT /v1/queues/{name}", tokens.Administrator, "Create a queue, or change its settings", ordered(set)),
+		operation("DELETE /v1/queues/{name}", tokens.Administrator, "Remove a queue, or only its dead letters if the name ends in .dead", ordered(remove)),
 	)
 }
 
-func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
-	views, err := s.cfg.Host.Queues()
+// Queues manages the queues, for the routes and for an embedding program.
+type Queues struct {
+	Host   *node.Host
+	Broker *broker.Broker
+}
+
+// ErrNoQueue is returned by Queues.Remove.
+var ErrNoQueue = notFound("there is no such queue")
+
+// List returns all queues.
+func (q Queues) List() (QueueList, error) {
+	views, err := q.Host.Queues()
 	list := make([]Queue, len(views))
 	for i, v := range views {
 		list[i] = Queue{
@@ -72,55 +87,57 @@ func (s *Server) listQueues(context.Context, *none) (QueueList, error) {
 			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped, Refusing: v.Refusing, Owner: v.Owner.String(),
 		}
 		if v.Ends != math.MaxInt64 {
-			list[i].ExpiresAt = s.cfg.Host.SystemTime(v.Ends)
+			list[i].ExpiresAt = q.Host.SystemTime(v.Ends)
 		}
 	}
 	return QueueList{list}, err
 }
 
-func (s *Server) setQueue(ctx context.Context, in *queueChange) (none, error) {
-	b, most := &in.Body, replica.MaxQueueSettings
+// Set creates a queue, or changes its settings.
+func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
+	most := replica.MaxQueueSettings
 	set := replica.QueueSettings{Messages: b.MaxMessages, Bytes: b.MaxBytes, Expiry: b.Expiry, Attempts: b.MaxAttempts, Prefetch: b.Prefetch}
 	policy := replica.QueuePolicies[b.AtLimit]
 	switch {
-	case !topic.ValidQueueName(in.Name):
-		return none{}, badRequest("name: want up to %d bytes without / + #, not ending with %s", topic.MaxQueueName, topic.DeadSuffix)
+	case !topic.ValidQueueName(name):
+		return badRequest("name: want up to %d bytes without / + #, not ending with %s", topic.MaxQueueName, topic.DeadSuffix)
 	case b.Filter != "" && !topic.ValidQueueFilter(b.Filter):
-		return none{}, badRequest("filter: want one such as jobs/#, without $queue/ or $to/")
+		return badRequest("filter: want one such as jobs/#, without $queue/ or $to/")
 	case b.AtLimit != "" && policy == 0:
-		return none{}, badRequest("at_limit: want drop or refuse")
+		return badRequest("at_limit: want drop or refuse")
 	case !set.Valid():
-		return none{}, badRequest("want max_messages up to %d, max_bytes up to %d, max_attempts up to %d and prefetch up to %d",
+		return badRequest("want max_messages up to %d, max_bytes up to %d, max_attempts up to %d and prefetch up to %d",
 			most.Messages, most.Bytes, most.Attempts, most.Prefetch)
 	}
 	addLogField(ctx, "settings", fmt.Sprintf("%+v", set))
 	if policy != 0 {
 		addLogField(ctx, "at_limit", b.AtLimit)
 	}
-	switch outcome, err := s.orderQueueChange(ctx, &replica.SetQueue{Name: in.Name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
+	switch outcome, err := q.change(ctx, &replica.SetQueue{Name: name, Filter: b.Filter, Settings: set, AtLimit: policy}); outcome {
 	case replica.Unknown:
-		return none{}, notFound("there is no such queue; give a filter to create it")
+		return notFound("there is no such queue; give a filter to create it")
 	case replica.Stale:
-		return none{}, conflict("the queue has another filter; remove it first")
+		return conflict("the queue has another filter; remove it first")
 	case replica.Full:
-		return none{}, conflict("queue limit reached; remove another queue first")
+		return conflict("queue limit reached; remove another queue first")
 	default:
-		return none{}, err
+		return err
 	}
 }
 
-func (s *Server) removeQueue(ctx context.Context, in *queueName) (none, error) {
-	if topic.ValidQueueName(strings.TrimSuffix(in.Name, topic.DeadSuffix)) {
-		if outcome, err := s.orderQueueChange(ctx, &replica.RemoveQueue{Name: in.Name}); outcome != replica.Unknown {
-			return none{}, err
+// Remove removes a queue, or only its dead letters.
+func (q Queues) Remove(ctx context.Context, name string) error {
+	if topic.ValidQueueName(strings.TrimSuffix(name, topic.DeadSuffix)) {
+		if outcome, err := q.change(ctx, &replica.RemoveQueue{Name: name}); outcome != replica.Unknown {
+			return err
 		}
 	}
-	return none{}, notFound("there is no such queue")
+	return ErrNoQueue
 }
 
-// orderQueueChange calls order, or returns ErrLevel if the machine level is too low for the command.
-func (s *Server) orderQueueChange(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
-	current := s.cfg.Host.Node().Level()
+// change calls order, or returns ErrLevel if the machine level is too low for the command.
+func (q Queues) change(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
+	current := q.Host.Node().Level()
 	if current < level.Queues {
 		return 0, LevelError(broker.ErrLevel)
 	}
@@ -130,5 +147,5 @@ func (s *Server) orderQueueChange(ctx context.Context, cmd replica.Command) (rep
 		}
 		set.AtLimit = 0 // below level.Shares every full queue drops messages, and the state machine does not know this setting
 	}
-	return s.order(ctx, cmd)
+	return order(ctx, q.Broker, cmd)
 }

@@ -159,7 +159,7 @@ func (s *Server) setQuota(ctx context.Context, in *quotaChange) (none, error) {
 	if s.cfg.Host.Node().Level() < level.Shares {
 		return none{}, fmt.Errorf("%w: quotas need machine level %d; see `foxmq level`", ErrLevel, level.Shares)
 	}
-	outcome, err := s.order(ctx, cmd)
+	outcome, err := order(ctx, s.cfg.Broker, cmd)
 	if outcome == replica.Full {
 		return none{}, conflict("too many users have quotas; remove those of another user first")
 	}

@@ -93,8 +93,8 @@ func notOrdered(err error) error {
 }
 
 // order submits a command to the cluster's consensus, and returns its outcome once this node has applied it.
-func (s *Server) order(ctx context.Context, cmd replica.Command) (replica.Outcome, error) {
-	outcomes, err := s.cfg.Broker.Order(ctx, fair.Key{}, cmd)
+func order(ctx context.Context, b *broker.Broker, cmd replica.Command) (replica.Outcome, error) {
+	outcomes, err := b.Order(ctx, fair.Key{}, cmd)
 	if err != nil {
 		return 0, err
 	}

@@ -17,6 +17,7 @@ import (
 type adminCommand struct {
 	ordered chan struct{} // closed when the command is applied; the other fields are constant from then on
 	outcome replica.Outcome
+	at      position          // of the message that the command has published
 	ban     *replica.BanEntry // the ban that the command made or lifted; nil if it was refused
 }
 

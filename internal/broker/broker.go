@@ -70,6 +70,7 @@ func New(config Config) (*Broker, error) {
 	b.calls = hookcall.NewWatcher(config.Readers)
 	b.queued.limit, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*sharedBody{}
 	b.proof.wanted, b.proof.untold = pace.NewSignal(), map[*claim]*client{}
+	b.counters.losses.Observe = config.Hooks.Dropped
 	b.limits.Store(&b.config)
 	b.shares = quota.NewLedger(b.poolState)
 	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)

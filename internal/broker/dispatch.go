@@ -342,5 +342,6 @@ func (s *streamClock) expires(m *replica.Message, ordered, now int64) int64 {
 func (d *dispatcher) Restored(m *replica.Machine) {
 	m.Bans(d.broker.bans.Put)
 	m.Entries(func(e *replica.KeyValue) { d.broker.config.Entries(e) })
+	m.Observe(d.broker.config.Hooks.Observer)
 	d.machine = m
 }

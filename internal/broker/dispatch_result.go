@@ -135,7 +135,7 @@ func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
 func (o *adminCommand) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
 	if o.outcome = r.Outcome; r.Outcome == replica.Applied {
-		o.ban = r.Effects[len(withoutJobs(r.Effects))-1].Ban
+		o.ban, o.at = r.Effects[len(withoutJobs(r.Effects))-1].Ban, positionOfPublish(r)
 	}
 	close(o.ordered)
 }

@@ -35,8 +35,8 @@
 //
 // Each client has a reader goroutine, except while it rests after a silence (netio/rest.go). A writer goroutine runs while there is
 // something to send, and another goroutine submits the commands that had to wait because the stream was full. Only a few readers may handle
-// packets at a time (package netio), so a reader that is doing so must block on nothing but a mutex. The hooks Connected, Disconnected and
-// Delivered run on one more goroutine per client.
+// packets at a time (package netio), so a reader that is doing so must block on nothing but a mutex. The hooks that observe a client
+// run on one more goroutine per client.
 //
 // Applied and the functions given to State.Do run on the node's apply goroutine, which owns the subscriptions and the table of
 // client ids. It holds a client's mutex only briefly and never waits for a socket. No mutex is held during I/O or a call of the

@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -38,11 +39,17 @@ type Hooks struct {
 	// called at UNSUBSCRIBE to translate the filter, so for one client it must always rewrite a filter in the same way.
 	Subscribe func(ctx context.Context, from *ClientInfo, s *mqtt.Subscription) error
 
-	// The next three hooks only observe. For each client they are called one at a time, some time after the event. The argument why of
+	// The next four hooks only observe. For each client they are called one at a time, some time after the event. The argument why of
 	// Disconnected is nil if the client sent DISCONNECT, and an *mqtt.Error with the reason code if the broker closed the connection.
 	Connected    func(ctx context.Context, c *ClientInfo)
 	Disconnected func(ctx context.Context, c *ClientInfo, why error)
 	Delivered    func(ctx context.Context, to *ClientInfo, m Delivered)
+	// Subscription reports a filter that SUBACK has granted, or that UNSUBACK has ended.
+	Subscription func(ctx context.Context, c *ClientInfo, filter string, qos byte, ended bool)
+
+	// These observe the whole node, including the program's own clients. They are called at once, and must not block.
+	replica.Observer
+	Dropped func(loss.Drop)
 
 	Timeout time.Duration // default 5 s
 }
@@ -77,7 +84,7 @@ func (d Delivered) Properties() []byte { return bytes.Clone(d.message.Properties
 // prepareHooks sets up the ClientInfo and the observer that hooks need, if there are any hooks.
 func (c *client) prepareHooks() {
 	h := &c.broker.config.Hooks
-	observes := h.Connected != nil || h.Disconnected != nil || h.Delivered != nil
+	observes := h.Connected != nil || h.Disconnected != nil || h.Delivered != nil || h.Subscription != nil
 	if c.program == nil && (observes || h.Publish != nil || h.Subscribe != nil) {
 		c.info = &ClientInfo{ID: c.id, User: c.user, Address: c.address, Version: byte(c.version)}
 		if observes {

@@ -11,20 +11,20 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-// maxPendingEvents is how many calls of the Delivered hook may be pending before sending to the client pauses.
+// maxPendingEvents is how many calls of hooks may be pending before deliveries to the client, and its subscribing, pause.
 const maxPendingEvents = 1024
 
 // event is one pending call of a hook that only observes.
 type event func(ctx context.Context, h *Hooks, c *ClientInfo)
 
 // observer calls the hooks that only observe a client, on a goroutine that runs while there are events. A slow hook delays only the
-// goroutine that writes to the same client. A nil observer does nothing.
+// same client. A nil observer does nothing.
 //
 // Concurrency: safe for use by many goroutines.
 type observer struct {
 	hooks  *Hooks
 	client *client
-	room   pace.Signal // wakes the client's writer when there is room for more events
+	room   pace.Signal // wakes the client's writer or reader when there is room for more events
 
 	mu      sync.Mutex
 	waiting []event // guarded by mu
@@ -64,13 +64,29 @@ func (o *observer) delivered(ctx context.Context, out *output) {
 			sent = append(sent, func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Delivered(ctx, c, m) })
 		}
 	}
-	for full := o.add(sent...); full; full = o.add() {
+	o.add(sent...)
+	o.awaitRoom(ctx)
+}
+
+// answered queues a call of the Subscription hook for each filter that the request has added or removed.
+func (o *observer) answered(q *request) {
+	for i, filter := range q.observed {
+		if code, ended := q.codes[i], q.isUnsubscribe; code <= 2 { // the granted QoS, or Success
+			o.add(func(ctx context.Context, h *Hooks, c *ClientInfo) { h.Subscription(ctx, c, filter, byte(code), ended) })
+		}
+	}
+}
+
+// awaitRoom blocks while too many events are pending, until ctx ends.
+func (o *observer) awaitRoom(ctx context.Context) {
+	for o.add() {
 		select {
 		case <-o.room:
 		case <-ctx.Done():
 			return
 		}
 	}
+	o.room.Raise() // the reader and the writer may both wait
 }
 
 // add adds events, and reports whether too many are pending.

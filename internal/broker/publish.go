@@ -218,10 +218,7 @@ func (u *publisher) submit(p *mqtt.Publish, direct bool, token replica.Token) er
 		}
 	}
 	u.publish.Instructions = instructed.instructions()
-	if c.broker.config.Sparkplug && topic.IsBirth(u.publish.Message.Topic) && c.broker.hasShares() {
-		u.publish.Instructions = cmp.Or(u.publish.Instructions, &replica.Instructions{})
-		u.publish.Instructions.Certify = true
-	}
+	c.broker.markBirth(&u.publish)
 	if admit := c.broker.config.Admit; admit != nil {
 		if code, order := admit(&u.publish.Message); !order && (code != mqtt.QuotaExceeded || !c.holdsBackTimer(instructed, u.publish.Message.Topic)) {
 			return u.answerUnadmitted(token, code)
@@ -330,4 +327,12 @@ func (u *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) 
 	}
 	u.client.outbox.answer(token, u.notOrdered(token, code))
 	return nil
+}
+
+// markBirth has the state machine retain a copy of a Sparkplug birth message.
+func (b *Broker) markBirth(p *replica.Publish) {
+	if b.config.Sparkplug && topic.IsBirth(p.Message.Topic) && b.hasShares() {
+		p.Instructions = cmp.Or(p.Instructions, &replica.Instructions{})
+		p.Instructions.Certify = true
+	}
 }

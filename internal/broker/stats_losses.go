@@ -23,14 +23,19 @@ func (b *Broker) recordDrops(r *replica.Result) {
 
 // recordLoss records that acknowledged messages to or from the client were dropped.
 func (c *client) recordLoss(reason loss.Reason, count uint64) {
-	owner := loss.Owner{Kind: loss.Client, Name: c.handshake.idSecrecy.show(c.id, credential), User: c.shownUser()}
-	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: owner, Count: count}, time.Now())
+	c.broker.Losses().Add(loss.Drop{Reason: reason, Owner: c.lossOwner(), Count: count}, time.Now())
 }
 
-// recordLostEntry records the loss of a queue entry, if its message was acknowledged to the publisher.
+func (c *client) lossOwner() loss.Owner {
+	return loss.Owner{Kind: loss.Client, Name: c.handshake.idSecrecy.show(c.id, credential), User: c.shownUser()}
+}
+
+// recordLostEntry records the loss of a queue entry, if its message was acknowledged to the publisher. The hook is told in any case.
 func (c *client) recordLostEntry(reason loss.Reason, e *session.Entry[outgoing]) {
 	if acknowledged(e) {
 		c.recordLoss(reason, 1)
+	} else if hook := c.broker.config.Hooks.Dropped; hook != nil && !e.Mark {
+		hook(loss.Drop{Reason: reason, Owner: c.lossOwner(), Count: 1})
 	}
 }
 

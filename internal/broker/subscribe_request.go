@@ -25,6 +25,7 @@ type request struct {
 	from          *replica.Start    // the start that the user property foxmq-from asks for; nil if there is none
 	progress      bool              // the user property foxmq-progress asks for progress messages; only with foxmq-from
 	snapshots     []snapshot        // one for each filter if the user property foxmq-snapshot asks for them; otherwise nil
+	observed      []string          // all filters, if Hooks.Subscription wants them
 	explanation   explanation
 	replays       []*replay             // the retained messages to send for the current chunk
 	pending       []pendingSubscription // the subscriptions in q.ordered; owned by the apply goroutine once a chunk is submitted
@@ -56,6 +57,7 @@ func (q *request) isLast() bool {
 
 // answer queues SUBACK or UNSUBACK.
 func (q *request) answer() {
+	q.client.observer.answered(q)
 	if q.isUnsubscribe {
 		q.client.outbox.sendControl(&mqtt.Unsuback{PacketID: q.packetID, Codes: q.codes})
 	} else {
@@ -109,6 +111,12 @@ func (c *client) perform(q *request, w requestSteps) error {
 		return nil
 	}
 	c.source.Pause()
+	if o := c.observer; o != nil && o.hooks.Subscription != nil {
+		o.awaitRoom(c.ctx)
+		for i := range q.codes {
+			q.observed = append(q.observed, w.filter(i))
+		}
+	}
 	if q.snapshots != nil || c.publisher.snapshots.Load() > 0 { // requests take effect in the order of their packets
 		err := c.orderLocal(q, w)
 		c.submitReplicated(q, w)

@@ -117,6 +117,9 @@ func (m *Machine) runTimers(res *Result) {
 		case next == nil:
 			return
 		case next.ends:
+			if m.observer.SessionExpired != nil {
+				m.observer.SessionExpired(next.session.client)
+			}
 			m.endSession(next.session, res)
 		default:
 			m.publishWill(next.session, res)

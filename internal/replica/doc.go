@@ -27,6 +27,7 @@
 //	clock*              consensus time, deadlines, and the running clock, which leaves out stalls
 //	tree                the Merkle tree over the stream
 //	records*            the state as keys and values: [Machine.Flush], [Machine.Hash] and [Load]
+//	observe             reports of changes, for the hooks of an embedding program
 //	view                read-only views for operators
 //
 // A session is local (it ends with its connection) or persistent. For a local session, the state machine tracks the connection, the will

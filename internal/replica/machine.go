@@ -30,6 +30,7 @@ type Machine struct {
 	running   runningClock
 	tree      tree
 
+	observer Observer
 	changes  changes
 	hasher   stateHasher
 	counts   Counts             // some fields are not kept here, but computed by Machine.Counts

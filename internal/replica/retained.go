@@ -30,6 +30,7 @@ type retained struct {
 	topics   topic.Names[*retainedEntry]
 	expiring container.Heap[*retainedEntry] // the earliest deadline first
 	bytes    int
+	observe  func(*Message)    // Observer.Retained
 	replayed map[version]*body // the copies of retained messages that are queued for new subscriptions
 }
 
@@ -95,6 +96,9 @@ func (s *retained) put(old *retainedEntry, r Retained, a *account) *retainedEntr
 		s.expiring.Push(e)
 	}
 	s.changes.touch(e)
+	if s.observe != nil {
+		s.observe(r.Message)
+	}
 	return e
 }
 
@@ -105,6 +109,9 @@ func (s *retained) remove(e *retainedEntry) {
 	}
 	s.forgetExpiry(e)
 	s.changes.drop(e)
+	if s.observe != nil {
+		s.observe(&Message{Topic: e.Message.Topic, Retain: true})
+	}
 	s.topics.Delete(e.Message.Topic)
 	s.charge(e.account, &e.Retained, -1)
 }

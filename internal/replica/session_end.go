@@ -128,7 +128,11 @@ func (m *Machine) publishWill(s *session, res *Result) {
 		return
 	}
 	if in == nil || in.Timer == nil {
+		before := len(res.Effects)
 		m.publishUnattended(s, will, in != nil, res)
+		if m.observer.WillSent != nil && len(res.Effects) > before {
+			m.observer.WillSent(SentWill{s.client, will})
+		}
 	} else if outcome, _ := m.followTimer(s, in.Timer, will); outcome != Applied {
 		m.lose(loss.TimerDropped, s.owner(), 1)
 	}

@@ -3,6 +3,8 @@
 package backend
 
 import (
+	"sync"
+
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/admin"
@@ -15,7 +17,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/sources"
 )
 
-// Parts are the parts of a running node that the admin API works on. All fields must be set.
+// Parts are the parts of a running node that the admin API works on. All exported fields must be set.
 type Parts struct {
 	ID              *identity.Identity
 	Node            *node.Host
@@ -30,10 +32,12 @@ type Parts struct {
 	AllowAnonymous func() bool // reports whether clients may connect without a user name
 	IgnoresNames   func() bool // reports that no users are configured, so that every client counts as anonymous
 	CertifiesUsers bool        // clients may log in with a certificate instead of a password
+
+	backingUp sync.Mutex // the history allows only one export at a time
 }
 
 // Configure sets the fields of cfg that this package implements.
 func (p *Parts) Configure(cfg *admin.Config) {
 	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers}, p.Users.Files, p.may
-	cfg.Bans, cfg.Found, cfg.Changes, cfg.Backup = bans{p}, p.Node.Found, changes{p}, p.backup
+	cfg.Bans, cfg.Found, cfg.Changes, cfg.Backup = bans{p}, p.Node.Found, changes{p}, p.Backup
 }

@@ -9,8 +9,12 @@ import (
 	"github.com/foxmq/foxmq/internal/node/backup"
 )
 
-// backup writes a backup of the cluster. It implements admin.Backup.
-func (p *Parts) backup(ctx context.Context, with admin.BackupParts, to io.Writer) error {
+// Backup writes a backup of the cluster. It implements admin.Backup.
+func (p *Parts) Backup(ctx context.Context, with admin.BackupParts, to io.Writer) error {
+	if !p.backingUp.TryLock() {
+		return admin.ErrBackingUp
+	}
+	defer p.backingUp.Unlock()
 	var all *history.Settings
 	if with.History {
 		if all = &p.HistorySettings; !p.History.Keeps() {

@@ -62,6 +62,8 @@ type Tally struct {
 
 // Ledger counts dropped messages by reason and owner. The zero value is empty. It is safe for concurrent use.
 type Ledger struct {
+	Observe func(Drop) // if set before the first use, it gets each drop that is not a refusal; it must not block
+
 	mu     sync.Mutex
 	totals [len(descriptions)]Total
 }
@@ -70,6 +72,9 @@ type Ledger struct {
 func (l *Ledger) Add(d Drop, at time.Time) {
 	if d.Count == 0 {
 		return
+	}
+	if l.Observe != nil && !d.Reason.Describe().Refusal {
+		l.Observe(d)
 	}
 	owner := Owner{d.Owner.Kind, shorten(d.Owner.Name), shorten(d.Owner.User)}
 	l.mu.Lock()

@@ -33,6 +33,15 @@ const changeTries = 10
 // Change changes a user, or the rules of users.Everyone, whose entry need not exist yet. It may call the function change several times, and
 // stops if change returns an error. The function must replace the User's slices, not write into them.
 func (s *Store) Change(ctx context.Context, name string, change func(*User) error) error {
+	return s.update(ctx, name, name == users.Everyone, change)
+}
+
+// Set is like Change, but adds the user if necessary.
+func (s *Store) Set(ctx context.Context, name string, change func(*User) error) error {
+	return s.update(ctx, name, true, change)
+}
+
+func (s *Store) update(ctx context.Context, name string, create bool, change func(*User) error) error {
 	for range changeTries {
 		var u User
 		index := uint64(0)
@@ -42,7 +51,7 @@ func (s *Store) Change(ctx context.Context, name string, change func(*User) erro
 				return fmt.Errorf("%w: this program cannot read the user's stored data; a newer release may be able to", ErrInvalid)
 			}
 			u, index = a.User, a.index
-		} else if name != users.Everyone {
+		} else if !create {
 			return ErrUnknown
 		}
 		if err := change(&u); err != nil {

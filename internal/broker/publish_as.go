@@ -1,0 +1,52 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// Ordered is the position of a message in the stream.
+type Ordered struct {
+	Index  uint64
+	Time   time.Time
+	Number uint32
+}
+
+// PublishAs publishes a message on the connection of one of this node's clients, with that client's permissions, and waits until it is
+// ordered. The error is ErrNotConnected if the node has no such client, and an *mqtt.Error for a refusal.
+func (b *Broker) PublishAs(ctx context.Context, clientID string, m replica.Message) (Ordered, error) {
+	var c *client
+	if err := cmp.Or(b.Check(&m), b.config.State.Do(func(*replica.Machine) { c = b.byID[clientID] })); err != nil || c == nil {
+		return Ordered{}, cmp.Or(err, ErrNotConnected)
+	}
+	code, empty := mqtt.Success, len(m.Payload) == 0
+	switch m.Direct = b.isDirect(m.Topic); {
+	case !c.checkTopicName(m.Topic, m.Retain && empty):
+		code = mqtt.TopicNameInvalid
+	case !c.mayPublish(m.Topic, m.QoS, m.Retain, empty):
+		code = mqtt.NotAuthorized
+	case b.config.Admit != nil:
+		if refusal, order := b.config.Admit(&m); !order {
+			code = cmp.Or(refusal, mqtt.UnspecifiedError)
+		}
+	}
+	if code != mqtt.Success {
+		return Ordered{}, &mqtt.Error{Code: code}
+	}
+	cmd := &replica.Publish{Connection: c.number, Message: m}
+	b.markBirth(cmd)
+	done, err := b.command(ctx, cmd)
+	switch {
+	case err != nil:
+		return Ordered{}, err
+	case done.outcome == replica.Stale:
+		return Ordered{}, ErrNotConnected
+	case done.outcome != replica.Applied:
+		return Ordered{}, &mqtt.Error{Code: codeOfOutcome(done.outcome)}
+	}
+	return Ordered{done.at.index, orderTime(done.at.time), done.at.number}, nil
+}

@@ -1,0 +1,238 @@
+package foxmq
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/users/replicated"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// manage calls f once the node has its state and its machine level. The context of f also ends when the node stops or restarts.
+func (s *Server) manage(ctx context.Context, f func(context.Context, *instance) error) error {
+	if err := s.awaitAgreement(ctx); err != nil {
+		return err
+	}
+	i, err := s.nextInstance(ctx, nil)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		_, _ = s.nextInstance(ctx, i) // returns when ctx ends, too
+		cancel()
+	}()
+	switch err := f(ctx, i); {
+	case errors.Is(err, broker.ErrNotConnected):
+		return ErrNotConnected
+	case errors.Is(err, replicated.ErrUnknown), errors.Is(err, admin.ErrNoQueue):
+		return ErrNotFound
+	default:
+		return fromBrokerError(err)
+	}
+}
+
+// ClientState describes a connected client, or the session of a disconnected one.
+type ClientState struct {
+	ClientInfo        // has only the ID if the client is not connected, or its node does not answer
+	Node          int // the member that has, or last had, the connection
+	Connected     bool
+	Subscriptions int
+	Queued        int // messages that wait to be sent
+}
+
+// Clients lists the clients and sessions of the whole cluster by id. It reads 10,000 at a time, so a longer list may miss or repeat some
+// while clients come and go. It fails beyond 500,000.
+func (s *Server) Clients(ctx context.Context) (all []ClientState, err error) {
+	err = s.manage(ctx, func(ctx context.Context, i *instance) error {
+		for q := (inspect.ClientQuery{Sort: "clientid", Paging: inspect.Paging{Page: 1, Limit: 10_000, Order: "asc"}}); ; q.Page++ {
+			if err := q.Check(); err != nil {
+				return err
+			}
+			page, err := i.cluster.Clients(ctx, &q)
+			for _, c := range page.Data {
+				address, _ := netip.ParseAddr(c.IPAddress) // zero if there is none
+				all = append(all, ClientState{ClientInfo{c.ClientID, c.Username, address, byte(c.ProtoVer)}, c.Node, c.Connected, c.Subscriptions, c.Queued})
+			}
+			if err != nil || !page.Meta.HasNext {
+				return err
+			}
+		}
+	})
+	return all, err
+}
+
+// Stats has the figures of a node. Its counters begin again when the node restarts itself.
+type Stats struct {
+	Clients                  int64  // connected to this node
+	Received, Sent           uint64 // messages from and to this node's clients
+	BytesReceived, BytesSent uint64
+
+	Index              uint64 // the latest position in the order that this node has reached
+	Sessions, Retained int    // persistent sessions and retained messages of the whole cluster
+	Quorum             bool   // enough members are connected to order messages
+	Members            []Member
+}
+
+// Member is a node of the cluster, as this node sees it.
+type Member struct {
+	Node            int // the member's number
+	Address         string
+	Self, Connected bool
+}
+
+// Stats returns the node's figures and the cluster's members. It needs no quorum.
+func (s *Server) Stats(ctx context.Context) (Stats, error) {
+	i, err := s.nextInstance(ctx, nil)
+	if err != nil {
+		return Stats{}, err
+	}
+	b, n := i.broker.Stats(), i.node.Status()
+	return Stats{
+		Clients: b.Clients, Received: b.Received, Sent: b.Delivered, BytesReceived: b.BytesReceived, BytesSent: b.BytesSent,
+		Index: i.Index(), Sessions: n.Machine.Sessions, Retained: n.Machine.Retained, Quorum: n.Quorum,
+		Members: container.Map(i.memberList().Members, func(m admin.Member) Member { return Member{m.Node, m.Address, m.Self, m.Connected} }),
+	}, nil
+}
+
+// User is a user that the cluster stores. A user of the same name in a node's users.toml takes precedence there.
+type User struct {
+	Name      string // the rules of the name * apply to users without rules
+	Password  string // only for SetUser; "" keeps the present one
+	SCRAM     bool   // only with Password: the user can also log in by SCRAM-SHA-256
+	Superuser bool
+	Rules     []Rule
+}
+
+// Users lists the users that the cluster stores, by name.
+func (s *Server) Users(ctx context.Context) (all []User, err error) {
+	err = s.manage(ctx, func(_ context.Context, i *instance) error {
+		for after := ""; ; after = all[len(all)-1].Name {
+			page, more := i.clusterUsers.List(after)
+			for _, u := range page {
+				all = append(all, User{Name: u.Name, Superuser: u.Superuser, Rules: container.Map(u.Rules, func(r users.Rule) Rule { return Rule(r) })})
+			}
+			if !more {
+				return nil
+			}
+		}
+	})
+	return all, err
+}
+
+// SetUser adds or changes a user of the cluster. A password that differs from the present one closes the user's connections.
+func (s *Server) SetUser(ctx context.Context, u User) error {
+	hash := users.Hash
+	if u.SCRAM {
+		hash = passwords.NewSCRAM
+	}
+	change := func(stored *replicated.User) error {
+		stored.Superuser, stored.Rules = u.Superuser, nil
+		for _, r := range u.Rules {
+			if !r.Publish && !r.Subscribe {
+				return fmt.Errorf("foxmq: a user's rule for %q must set Publish or Subscribe", r.Filter)
+			}
+			stored.Rules = append(stored.Rules, users.Rule(r))
+		}
+		if u.Password != "" {
+			if old, err := passwords.Parse(stored.Hash); err != nil || !old.Matches([]byte(u.Password)) {
+				stored.Password++
+			}
+			stored.Hash = hash([]byte(u.Password))
+		}
+		return nil
+	}
+	return s.manage(ctx, func(ctx context.Context, i *instance) error { return i.clusterUsers.Set(ctx, u.Name, change) })
+}
+
+// RemoveUser removes a user of the cluster and closes its connections, or returns ErrNotFound.
+func (s *Server) RemoveUser(ctx context.Context, name string) error {
+	return s.manage(ctx, func(ctx context.Context, i *instance) error { return i.clusterUsers.Remove(ctx, name) })
+}
+
+// QueueSettings are the settings of a work queue. In SetQueue, zero keeps the present value, or gives a new queue the default.
+type QueueSettings struct {
+	Filter      string // the topics that the queue collects; cannot be changed
+	MaxMessages uint32
+	MaxBytes    uint32
+	Expiry      uint32 // the queue is removed after this many seconds without a subscriber; math.MaxUint32: never
+	MaxAttempts uint32 // a message becomes a dead letter after this many failed deliveries
+	Prefetch    uint32 // the most unacknowledged messages of one subscriber
+	AtLimit     string // what a full queue does with new messages: "drop" or "refuse"
+}
+
+// Queue describes a work queue, which clients join by subscribing to $queue/<Name>.
+type Queue struct {
+	Name string
+	QueueSettings
+	Subscribers             int
+	Waiting, InFlight, Dead int // numbers of messages
+}
+
+// Queues lists the work queues by name.
+func (s *Server) Queues(ctx context.Context) (all []Queue, err error) {
+	err = s.manage(ctx, func(_ context.Context, i *instance) error {
+		list, err := i.queues().List()
+		for _, q := range list.Queues {
+			all = append(all, Queue{q.Name, QueueSettings(q.QueueSettings), q.Members, q.Waiting, q.InFlight, q.Dead})
+		}
+		return err
+	})
+	return all, err
+}
+
+// SetQueue creates a work queue, or changes its settings.
+func (s *Server) SetQueue(ctx context.Context, name string, settings QueueSettings) error {
+	return s.manage(ctx, func(ctx context.Context, i *instance) error {
+		return i.queues().Set(ctx, name, admin.QueueSettings(settings))
+	})
+}
+
+// RemoveQueue removes a work queue with its messages, or returns ErrNotFound. A name that ends in .dead removes only the dead letters.
+func (s *Server) RemoveQueue(ctx context.Context, name string) error {
+	return s.manage(ctx, func(ctx context.Context, i *instance) error { return i.queues().Remove(ctx, name) })
+}
+
+func (i *instance) queues() admin.Queues { return admin.Queues{Host: i.node, Broker: i.broker} }
+
+// BackupOptions says what a backup has besides the cluster's state and the backlog of its bridges.
+type BackupOptions struct {
+	History bool // the node's whole history; needs Options.KeepStream
+}
+
+// Backup writes a backup of the cluster for `foxmq restore`. It has everything that was acknowledged before the call, which may take some
+// seconds. A node takes one backup at a time.
+func (s *Server) Backup(ctx context.Context, to io.Writer, o BackupOptions) error {
+	return s.manage(ctx, func(ctx context.Context, i *instance) error {
+		return i.backend.Backup(ctx, admin.BackupParts{Backlog: true, History: o.History}, to)
+	})
+}
+
+// PublishAs publishes a message in the name of a client that is connected to this node, and waits until it is ordered. The client is the
+// message's sender, and its permissions and quotas apply, but not its rate limits or Hooks.Publish. ErrNotConnected and a *ReasonError
+// mean that nothing was published. If ctx ends or the node stops first, the message may still be ordered.
+func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Place, error) {
+	p, err := m.packet()
+	if in := m.instructions(); err != nil || !in.IsZero() || len(replica.WithoutInstructions(p.Forward)) != len(p.Forward) {
+		return Place{}, cmp.Or(err, errors.New("foxmq: PublishAs cannot use If, Once, Delay, At, Timer or Cancel"))
+	}
+	var at broker.Ordered
+	err = s.manage(ctx, func(ctx context.Context, i *instance) (err error) {
+		at, err = i.broker.PublishAs(ctx, clientID, replica.Message{
+			Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain, Properties: p.Forward, HasExpiry: p.HasExpiry, Expiry: p.Expiry,
+		})
+		return err
+	})
+	return Place(at), err
+}
