@@ -414,8 +414,12 @@ func TestWhoSaysNothingIsAskedOn(t *testing.T) {
 }
 
 func TestNotesKeepTheirBits(t *testing.T) {
+	c := newCluster(t, 4, 9)
+	c.forget(4)
+	c.run(20 * time.Second)
 	for bit, want := range []Notes{{Forgotten: true}, {Sealed: true}, {BeganEmpty: true}, {Behind: true}} {
-		stored := []byte{1, 1 << bit}
+		want.Links = []Link{*c.links[0]} // BeganEmpty needs one
+		stored := AppendLinks([]byte{1, 1 << bit}, want.Links)
 		if got, err := DecodeNotes(stored); err != nil || !reflect.DeepEqual(got, want) || string(want.Append(nil)) != string(stored) {
 			t.Errorf("bit %d: read %+v, %v; written %v", bit, got, err, want.Append(nil))
 		}
