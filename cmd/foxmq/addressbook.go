@@ -22,31 +22,27 @@ func newAddressBook() *cobra.Command {
 
 func newNewKey() *cobra.Command {
 	var dir string
-	cmd := &cobra.Command{
-		Use:   "new-key",
-		Short: "Create a node's private key on the node's own machine, and print the public key",
-		Long: `Create a node's private key on the node's own machine, and print the public key.
+	cmd := newCommand("new-key", "Create a node's private key on the node's own machine, and print the public key")
+	cmd.Long = `Create a node's private key on the node's own machine, and print the public key.
 
 Pass the public key to --public-key of foxmq address-book from-list, foxmq members add or foxmq members replace. Then copy the
 address book that this writes into the key's directory. The private key never leaves the machine, here named b:
 
   ssh b foxmq address-book new-key >b.pub
 
-Existing files are never replaced. If a node finds several keys in its directory, it uses the one that is in its address book.`,
-		Args: arguments(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			key, err := addressbook.NewKey()
-			if err != nil {
-				return err
-			}
-			path, public, err := addressbook.WriteKey(dir, key)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintln(cmd.ErrOrStderr(), "wrote", path)
-			_, err = cmd.OutOrStdout().Write(public)
+Existing files are never replaced. If a node finds several keys in its directory, it uses the one that is in its address book.`
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		key, err := addressbook.NewKey()
+		if err != nil {
 			return err
-		},
+		}
+		path, public, err := addressbook.WriteKey(dir, key)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(cmd.ErrOrStderr(), "wrote", path)
+		_, err = cmd.OutOrStdout().Write(public)
+		return err
 	}
 	cmd.Flags().StringVarP(&dir, "output-dir", "O", config.DefaultDir, "the node's configuration `directory`")
 	return cmd
@@ -54,29 +50,25 @@ Existing files are never replaced. If a node finds several keys in its directory
 
 func newFromRange() *cobra.Command {
 	var out bookOutput
-	cmd := &cobra.Command{
-		Use:   "from-range IP START END",
-		Short: "Write an address book for nodes on one IP address, with the UDP ports from START to END",
-		Args:  arguments(3, 3),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			ip, err := netip.ParseAddr(args[0])
-			if err != nil {
-				return usagef("%q is not an IP address", args[0])
-			}
-			start, err := parsePort(args[1])
-			if err != nil {
-				return err
-			}
-			end, err := parsePort(args[2])
-			if err != nil {
-				return err
-			}
-			addrs, err := addressbook.Range(ip, start, end)
-			if err != nil {
-				return &usageError{err}
-			}
-			return out.write(cmd, addrs)
-		},
+	cmd := newCommand("from-range IP START END", "Write an address book for nodes on one IP address, with the UDP ports from START to END")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		ip, err := netip.ParseAddr(args[0])
+		if err != nil {
+			return usagef("%q is not an IP address", args[0])
+		}
+		start, err := parsePort(args[1])
+		if err != nil {
+			return err
+		}
+		end, err := parsePort(args[2])
+		if err != nil {
+			return err
+		}
+		addrs, err := addressbook.Range(ip, start, end)
+		if err != nil {
+			return &usageError{err}
+		}
+		return out.write(cmd, addrs)
 	}
 	out.bind(cmd)
 	return cmd

@@ -34,12 +34,9 @@ const backupTimeout = 90 * time.Second
 
 func newBackup() *cobra.Command {
 	var history bool
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "backup FILE",
-		Short: "Write a backup of the running cluster to a file",
-		Long:  backupLong,
-		Args:  arguments(1, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("backup FILE", "Write a backup of the running cluster to a file")
+	cmd.Long = backupLong
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		out, summary := cmd.OutOrStdout(), cmd.OutOrStdout()
 		write := func(to io.Writer) error { return saveBackup(cmd, node, history, to, summary) }
 		if args[0] != "-" {

@@ -30,12 +30,9 @@ func newBanAdd() *cobra.Command {
 		For time.Duration `flag:"for" from:"0" to:"4294967295s" help:"how long the ban lasts, such as 90s, 1h30m or 7d; 0: until removed"`
 	}
 	var reason string
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "add KIND VALUE",
-		Short: "Ban a client, a user or an address",
-		Long:  banLong + "\n\nAn existing ban of the same VALUE is replaced.",
-		Args:  arguments(2, 2),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("add KIND VALUE", "Ban a client, a user or an address")
+	cmd.Long = banLong + "\n\nAn existing ban of the same VALUE is replaced."
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if replica.ParseBanKind(args[0]) == 0 {
 			return usagef("KIND %q: want client, user or address", args[0])
 		}
@@ -57,12 +54,9 @@ func newBanAdd() *cobra.Command {
 }
 
 func newBanRemove() *cobra.Command {
-	return newAdminCommand(&cobra.Command{
-		Use:   "remove KIND VALUE",
-		Short: "Remove a ban",
-		Long:  banLong,
-		Args:  arguments(2, 2),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("remove KIND VALUE", "Remove a ban")
+	cmd.Long = banLong
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if replica.ParseBanKind(args[0]) == 0 {
 			return usagef("KIND %q: want client, user or address", args[0])
 		}
@@ -71,7 +65,7 @@ func newBanRemove() *cobra.Command {
 }
 
 func newBanList() *cobra.Command {
-	return newListCommand(&cobra.Command{Use: "list", Short: "List the active bans", Args: arguments(0, 0)}, "/v1/bans", "show them as JSON", writeBans)
+	return newListCommand(newCommand("list", "List the active bans"), "/v1/bans", "show them as JSON", writeBans)
 }
 
 func writeBans(cmd *cobra.Command, list *admin.BanList) error {
@@ -92,15 +86,12 @@ func banEnd(b *admin.Ban, never string) string {
 
 func newDisconnect() *cobra.Command {
 	var session bool
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "disconnect CLIENT_ID",
-		Short: "Close a client's connection, whichever node it is connected to",
-		Long: `Close a client's connection, whichever node it is connected to. Its will is published, its session is kept, and it may
+	cmd := newCommand("disconnect CLIENT_ID", "Close a client's connection, whichever node it is connected to")
+	cmd.Long = `Close a client's connection, whichever node it is connected to. Its will is published, its session is kept, and it may
 connect again. To prevent that, use foxmq ban.
 
---admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`,
-		Args: arguments(1, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+--admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		return node.call(cmd.Context(), http.MethodDelete, "/v1/clients/"+pathSegment(args[0])+"?session="+strconv.FormatBool(session), nil, nil)
 	})
 	cmd.Flags().BoolVar(&session, "session", false, "also delete its session with its subscriptions and queued messages, even if it is not connected")

@@ -43,20 +43,16 @@ type benchmark struct {
 
 func newBench() *cobra.Command {
 	b := &benchmark{}
-	cmd := &cobra.Command{
-		Use:   "bench",
-		Short: "Measure throughput and latency, and compare with Mosquitto if it is installed",
-		Long:  benchLong,
-		Args:  arguments(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if b.exe, err = os.Executable(); err != nil {
-				return fmt.Errorf("find own binary: %w", err)
-			}
-			b.out, b.err = cmd.OutOrStdout(), cmd.ErrOrStderr()
-			ctx, stop := interruptible(cmd.Context())
-			defer stop()
-			return b.run(ctx)
-		},
+	cmd := newCommand("bench", "Measure throughput and latency, and compare with Mosquitto if it is installed")
+	cmd.Long = benchLong
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if b.exe, err = os.Executable(); err != nil {
+			return fmt.Errorf("find own binary: %w", err)
+		}
+		b.out, b.err = cmd.OutOrStdout(), cmd.ErrOrStderr()
+		ctx, stop := interruptible(cmd.Context())
+		defer stop()
+		return b.run(ctx)
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false

@@ -31,13 +31,10 @@ func askBridges(cmd *cobra.Command, node *adminClient, method, path string, body
 
 func newBridgeApply() *cobra.Command {
 	var request admin.BridgeConfig
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "apply [FILE]",
-		Short: "Configure the cluster's bridges from a file",
-		Long: "Configure the cluster's bridges from a file, on all nodes at once. FILE is " + config.DefaultDir + "/" + spec.File + " by default.\n\n" +
-			"A new bridge sends the messages published from now on. A bridge whose name is unchanged continues where it was.",
-		Args: arguments(0, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("apply [FILE]", "Configure the cluster's bridges from a file")
+	cmd.Long = "Configure the cluster's bridges from a file, on all nodes at once. FILE is " + config.DefaultDir + "/" + spec.File + " by default.\n\n" +
+		"A new bridge sends the messages published from now on. A bridge whose name is unchanged continues where it was."
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		file := append(args, filepath.Join(config.DefaultDir, spec.File))[0]
 		text, err := files.ReadText(file)
 		if err != nil {
@@ -71,11 +68,8 @@ func newBridgeApply() *cobra.Command {
 }
 
 func newBridgeConfig() *cobra.Command {
-	return newAdminCommand(&cobra.Command{
-		Use:   "config",
-		Short: "Print the configuration of the cluster's bridges, in the format of " + spec.File,
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	cmd := newCommand("config", "Print the configuration of the cluster's bridges, in the format of "+spec.File)
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var answer admin.BridgeConfig
 		if err := askBridges(cmd, node, http.MethodGet, "/config", nil, &answer); err != nil {
 			return err
@@ -86,7 +80,7 @@ func newBridgeConfig() *cobra.Command {
 }
 
 func newBridgeSwitch(verb, short string) *cobra.Command {
-	return newAdminCommand(&cobra.Command{Use: verb + " NAME", Short: short, Args: arguments(1, 1)},
+	return newAdminCommand(newCommand(verb+" NAME", short),
 		func(cmd *cobra.Command, node *adminClient, args []string) error {
 			return askBridges(cmd, node, http.MethodPut, "/"+pathSegment(args[0])+"/"+verb, nil, nil)
 		})
@@ -95,11 +89,8 @@ func newBridgeSwitch(verb, short string) *cobra.Command {
 func newBridgeSkip() *cobra.Command {
 	var to uint64
 	var all, refused bool
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "skip NAME",
-		Short: "Skip a bridge's oldest unsent message, or several",
-		Args:  arguments(1, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("skip NAME", "Skip a bridge's oldest unsent message, or several")
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		path, query := "/"+pathSegment(args[0]), fmt.Sprint("all=", all)
 		switch indexed := cmd.Flags().Changed("to"); {
 		case indexed && all || refused && (indexed || all):
@@ -124,11 +115,8 @@ func newBridgeSkip() *cobra.Command {
 
 func newBridgeList() *cobra.Command {
 	var asJSON bool
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "list",
-		Short: "List the bridges with the node that runs each, and how far behind it is",
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	cmd := newCommand("list", "List the bridges with the node that runs each, and how far behind it is")
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var list bridge.Overview
 		if err := askBridges(cmd, node, http.MethodGet, "", nil, &list); err != nil {
 			return err

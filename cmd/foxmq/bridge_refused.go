@@ -37,7 +37,7 @@ func newBridgeRefused() *cobra.Command {
 // bridge's name and the message's id as escaped path segments with a leading slash. With --all, id is empty.
 func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, name, id string) error) *cobra.Command {
 	var all bool
-	cmd := newAdminCommand(&cobra.Command{Use: verb + " NAME [ID]", Short: short, Args: arguments(1, 2)},
+	cmd := newAdminCommand(newCommand(verb+" NAME [ID]", short),
 		func(cmd *cobra.Command, node *adminClient, args []string) error {
 			if all != (len(args) == 1) || args[len(args)-1] == "" {
 				return usagef("give the bridge's name, and either an ID or --all")
@@ -53,11 +53,8 @@ func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adm
 
 func newRefusedList() *cobra.Command {
 	var asJSON bool
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "list [NAME]",
-		Short: "List the refused messages of all bridges, or of one bridge, even a removed one",
-		Args:  arguments(0, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("list [NAME]", "List the refused messages of all bridges, or of one bridge, even a removed one")
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		all := []bridge.Refusal{}
 		for query, more := (url.Values{"name": args, "limit": {"1000"}}), true; more; {
 			var page bridge.Refusals

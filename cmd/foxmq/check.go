@@ -30,30 +30,26 @@ const lookupTimeout = 5 * time.Second
 func newCheck() *cobra.Command {
 	var o foxmq.Options
 	settings := bindSettings(&o)
-	cmd := &cobra.Command{
-		Use:   "check [CONFIG_DIR]",
-		Short: "Report all errors and warnings in a configuration",
-		Long: `Read a configuration as foxmq run would with the same arguments, and report all errors and warnings. The command changes
+	cmd := newCommand("check [CONFIG_DIR]", "Report all errors and warnings in a configuration")
+	cmd.Long = `Read a configuration as foxmq run would with the same arguments, and report all errors and warnings. The command changes
 nothing, and does not disturb a running node.
 
-The exit code is 1 if the node would not start, and 0 otherwise, even if there are warnings.`,
-		Args: arguments(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			warnings := &warningHandler{w: cmd.ErrOrStderr()}
-			err := configure(&o, settings, args)
-			for _, err := range unusedVariables(settings) {
-				warnings.print(err.Error(), hint.Of(err))
-			}
-			_, levelErr := logging.FromEnvironment(os.Getenv)
-			o.Logger = slog.New(warnings)
-			ctx, cancel := context.WithTimeout(cmd.Context(), lookupTimeout)
-			defer cancel()
-			err = errors.Join(err, levelErr, o.Check(ctx), checkAccess(&o, logging.Zap(o.Logger)))
-			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s: no errors\n", o.Dir)
-			}
-			return err
-		},
+The exit code is 1 if the node would not start, and 0 otherwise, even if there are warnings.`
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		warnings := &warningHandler{w: cmd.ErrOrStderr()}
+		err := configure(&o, settings, args)
+		for _, err := range unusedVariables(settings) {
+			warnings.print(err.Error(), hint.Of(err))
+		}
+		_, levelErr := logging.FromEnvironment(os.Getenv)
+		o.Logger = slog.New(warnings)
+		ctx, cancel := context.WithTimeout(cmd.Context(), lookupTimeout)
+		defer cancel()
+		err = errors.Join(err, levelErr, o.Check(ctx), checkAccess(&o, logging.Zap(o.Logger)))
+		if err == nil {
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: no errors\n", o.Dir)
+		}
+		return err
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().AddFlagSet(settings)

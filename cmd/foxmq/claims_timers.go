@@ -11,7 +11,7 @@ import (
 )
 
 func newClaims() *cobra.Command {
-	return newListCommand(&cobra.Command{Use: "claims [PREFIX]", Short: "List the claims with their holders", Args: arguments(0, 1)},
+	return newListCommand(newCommand("claims [PREFIX]", "List the claims with their holders"),
 		"/v1/claims?limit=10000&prefix=", "show them as JSON",
 		func(cmd *cobra.Command, list *inspect.ClaimList) error {
 			t := newTable(cmd.OutOrStdout(), "NAME\tHOLDER\tUSER\tNODE\tTOKEN\tWAITING\tSTATE")
@@ -31,7 +31,7 @@ func newClaims() *cobra.Command {
 }
 
 func newTimers() *cobra.Command {
-	return newListCommand(&cobra.Command{Use: "timers", Short: "List the delayed messages, the earliest first", Args: arguments(0, 0)},
+	return newListCommand(newCommand("timers", "List the delayed messages, the earliest first"),
 		"/v1/timers?limit=10000", "show them as JSON",
 		func(cmd *cobra.Command, list *inspect.TimerList) error {
 			t := newTable(cmd.OutOrStdout(), "ID\tDUE\tTOPIC\tNAME\tUSER\tCLIENT\tBYTES")

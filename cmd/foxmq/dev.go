@@ -61,26 +61,22 @@ A listener's address applies to the first node, and each further node uses the n
 
 func newDev() *cobra.Command {
 	d, settings := &dev{}, newDevSettings()
-	cmd := &cobra.Command{
-		Use:   "dev",
-		Short: "Run a cluster on this machine, to try things out",
-		Long:  devLong,
-		Args:  arguments(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if d.nodes < 1 || d.nodes > maxDevNodes {
-				return usagef("--nodes %d: want 1 to %d", d.nodes, maxDevNodes)
-			}
-			if d.exe, err = os.Executable(); err != nil {
-				return fmt.Errorf("find own binary: %w", err)
-			}
-			d.out, d.err = cmd.OutOrStdout(), cmd.ErrOrStderr()
-			if err := settings.apply(d, cmd.Flags()); err != nil {
-				return err
-			}
-			ctx, stop := interruptible(cmd.Context())
-			defer stop()
-			return d.run(ctx)
-		},
+	cmd := newCommand("dev", "Run a cluster on this machine, to try things out")
+	cmd.Long = devLong
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if d.nodes < 1 || d.nodes > maxDevNodes {
+			return usagef("--nodes %d: want 1 to %d", d.nodes, maxDevNodes)
+		}
+		if d.exe, err = os.Executable(); err != nil {
+			return fmt.Errorf("find own binary: %w", err)
+		}
+		d.out, d.err = cmd.OutOrStdout(), cmd.ErrOrStderr()
+		if err := settings.apply(d, cmd.Flags()); err != nil {
+			return err
+		}
+		ctx, stop := interruptible(cmd.Context())
+		defer stop()
+		return d.run(ctx)
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().IntVar(&d.nodes, "nodes", 4, "`number` of nodes")

@@ -28,12 +28,9 @@ func newDrain() *cobra.Command {
 		Wait time.Duration `flag:"wait" default:"5s" from:"0" to:"1h" help:"time for load balancers to notice, before the first client is disconnected"`
 		Undo bool          `flag:"undo" help:"stop draining and accept clients again"`
 	}
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "drain",
-		Short: "Send a node's clients to the other nodes",
-		Long:  drainLong,
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	cmd := newCommand("drain", "Send a node's clients to the other nodes")
+	cmd.Long = drainLong
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		if o.Undo {
 			return node.call(cmd.Context(), http.MethodDelete, "/v1/drain", nil, nil)
 		}

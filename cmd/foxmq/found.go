@@ -30,12 +30,9 @@ A missing member can join later, with an empty data directory.
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
 
 func newFound() *cobra.Command {
-	return newAdminCommand(&cobra.Command{
-		Use:   "found",
-		Short: "Start the cluster without missing members",
-		Long:  foundLong,
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	cmd := newCommand("found", "Start the cluster without missing members")
+	cmd.Long = foundLong
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var founded admin.Founded
 		if err := node.call(cmd.Context(), http.MethodPost, "/v1/found", nil, &founded); err != nil {
 			return err

@@ -19,11 +19,8 @@ func newHistory() *cobra.Command {
 }
 
 func newHistoryShow() *cobra.Command {
-	return newAdminCommand(&cobra.Command{
-		Use:   "show",
-		Short: "Show the ranges of indexes in a node's history",
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	cmd := newCommand("show", "Show the ranges of indexes in a node's history")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var kept admin.Kept
 		if err := node.call(cmd.Context(), http.MethodGet, "/v1/stream", nil, &kept); err != nil {
 			return err
@@ -37,18 +34,15 @@ func newHistoryShow() *cobra.Command {
 }
 
 func newHistoryErase() *cobra.Command {
-	return newAdminCommand(&cobra.Command{
-		Use:   "erase PLACE",
-		Short: "Erase a message's payload from the history of all nodes",
-		Long: `Erase a message's payload and properties from the disks of all nodes, including nodes that are down now. This cannot be undone.
+	cmd := newCommand("erase PLACE", "Erase a message's payload from the history of all nodes")
+	cmd.Long = `Erase a message's payload and properties from the disks of all nodes, including nodes that are down now. This cannot be undone.
 PLACE is the message's position as foxmq sub --order prints it, such as 1234 or 1234.1.
 
 If the cluster has a quorum, each running node removes the payload from its data directory within a minute, and logs when it is done.
 
 A retained or queued copy of the message is not erased: clear or consume it, then erase again. Backups, and data directories that
-were moved aside, keep their copies. Receipts of other messages stay valid.`,
-		Args: arguments(1, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+were moved aside, keep their copies. Receipts of other messages stay valid.`
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		return node.call(cmd.Context(), http.MethodDelete, "/v1/stream/"+pathSegment(args[0]), nil, nil)
 	})
 }

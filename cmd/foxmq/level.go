@@ -22,12 +22,9 @@ two thirds of the nodes have been told, the level rises without those members; t
 
 func newLevel() *cobra.Command {
 	var without []int
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "level",
-		Short: "Show the machine level of the cluster, and what keeps it from rising",
-		Long:  levelLong,
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, asked *adminClient, _ []string) error {
+	cmd := newCommand("level", "Show the machine level of the cluster, and what keeps it from rising")
+	cmd.Long = levelLong
+	newAdminCommand(cmd, func(cmd *cobra.Command, asked *adminClient, _ []string) error {
 		method, body := http.MethodGet, any(nil)
 		if cmd.Flags().Changed("without") {
 			method, body = http.MethodPost, admin.LevelRequest{Without: without}

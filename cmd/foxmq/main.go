@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -89,6 +90,13 @@ func newRoot(std stdio) (root *cobra.Command, started *bool) {
 	return root, started
 }
 
+// newCommand returns a command that takes the arguments which its usage line names, such as "set NAME [FILTER]". Those in brackets are
+// optional. A command that takes a list of arguments sets its own Args.
+func newCommand(use, short string) *cobra.Command {
+	most := len(strings.Fields(use)) - 1
+	return &cobra.Command{Use: use, Short: short, Args: arguments(most-strings.Count(use, " ["), most)}
+}
+
 // newGroup returns a command that only groups subcommands.
 func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 	group := &cobra.Command{
@@ -106,14 +114,11 @@ func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 }
 
 func newVersion() *cobra.Command {
-	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version",
-		Args:  arguments(0, 0),
-		Run: func(cmd *cobra.Command, _ []string) {
-			fmt.Fprintln(cmd.OutOrStdout(), versionLine())
-		},
+	cmd := newCommand("version", "Print the version")
+	cmd.Run = func(cmd *cobra.Command, _ []string) {
+		fmt.Fprintln(cmd.OutOrStdout(), versionLine())
 	}
+	return cmd
 }
 
 func versionLine() string {

@@ -49,7 +49,7 @@ func newMembers() *cobra.Command {
 }
 
 func newMembersBook() *cobra.Command {
-	return newMembersCommand(&cobra.Command{Use: "book", Short: "Print the address book of the current members", Args: arguments(0, 0)},
+	return newMembersCommand(newCommand("book", "Print the address book of the current members"),
 		func(cmd *cobra.Command, nodes admins, _ []string) error {
 			present, err := nodes.present(cmd.Context())
 			switch {
@@ -64,7 +64,7 @@ func newMembersBook() *cobra.Command {
 }
 
 func newMembersWithdraw() *cobra.Command {
-	return newMembersCommand(&cobra.Command{Use: "withdraw", Short: "Withdraw the approval of a member list that is not decided yet", Args: arguments(0, 0)},
+	return newMembersCommand(newCommand("withdraw", "Withdraw the approval of a member list that is not decided yet"),
 		func(cmd *cobra.Command, nodes admins, _ []string) error {
 			err := nodes.sendApproval(cmd.Context(), http.MethodDelete, nil)
 			if err == nil {

@@ -82,9 +82,7 @@ func newMembersReplace() *cobra.Command {
 
 func newMembersApprove() *cobra.Command {
 	var c change
-	cmd := newMembersCommand(&cobra.Command{
-		Use: "approve FILE", Short: "Approve an address book that foxmq members add, remove or replace has written", Args: arguments(1, 1),
-	}, func(cmd *cobra.Command, nodes admins, args []string) error {
+	cmd := newMembersCommand(newCommand("approve FILE", "Approve an address book that foxmq members add, remove or replace has written"), func(cmd *cobra.Command, nodes admins, args []string) error {
 		book, err := addressbook.Load(args[0])
 		if err != nil {
 			return err

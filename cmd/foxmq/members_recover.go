@@ -33,35 +33,31 @@ func newMembersRecover() *cobra.Command {
 	settings := bindSettings(&o)
 	var dryRun bool
 	var dir string
-	cmd := &cobra.Command{
-		Use:   "recover [CONFIG_DIR]",
-		Short: "Create a new cluster from a surviving node when too many members are permanently lost",
-		Long:  recoverLong,
-		Args:  arguments(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := configure(&o, settings, args); err != nil {
-				return err
-			}
-			id, err := loadIdentity(&o, true)
-			if err != nil {
-				return err
-			}
-			if _, err := os.Stat(id.DataDir); err != nil || id.Key == nil {
-				return hint.With(fmt.Errorf("there are no data in %s", id.DataDir), "name the directories as for foxmq run")
-			}
-			if dryRun {
-				_, err = salvage(cmd, id, nil)
-				return err
-			}
-			kept, err := writeRecovered(cmd, id, dir)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n", dir, kept.Index)
-			describeRestored(cmd.ErrOrStderr(), kept)
-			fmt.Fprintf(cmd.ErrOrStderr(), "left out: users.toml, secrets and settings; copy them to %s\n", dir)
-			return nil
-		},
+	cmd := newCommand("recover [CONFIG_DIR]", "Create a new cluster from a surviving node when too many members are permanently lost")
+	cmd.Long = recoverLong
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := configure(&o, settings, args); err != nil {
+			return err
+		}
+		id, err := loadIdentity(&o, true)
+		if err != nil {
+			return err
+		}
+		if _, err := os.Stat(id.DataDir); err != nil || id.Key == nil {
+			return hint.With(fmt.Errorf("there are no data in %s", id.DataDir), "name the directories as for foxmq run")
+		}
+		if dryRun {
+			_, err = salvage(cmd, id, nil)
+			return err
+		}
+		kept, err := writeRecovered(cmd, id, dir)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.OutOrStdout(), "wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n", dir, kept.Index)
+		describeRestored(cmd.ErrOrStderr(), kept)
+		fmt.Fprintf(cmd.ErrOrStderr(), "left out: users.toml, secrets and settings; copy them to %s\n", dir)
+		return nil
 	}
 	for _, name := range []string{"secret-key-file", "secret-key", "data-dir"} {
 		cmd.Flags().AddFlag(settings.Lookup(name))

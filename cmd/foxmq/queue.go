@@ -20,7 +20,7 @@ func newQueue() *cobra.Command {
 }
 
 func newQueueList() *cobra.Command {
-	return newListCommand(&cobra.Command{Use: "list", Short: "List the queues with their members and messages", Args: arguments(0, 0)},
+	return newListCommand(newCommand("list", "List the queues with their members and messages"),
 		"/v1/queues", "show them as JSON, with all settings", writeQueues)
 }
 
@@ -59,11 +59,8 @@ type queueSettings struct {
 
 func newQueueSet() *cobra.Command {
 	var s queueSettings
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "set NAME [FILTER]",
-		Short: "Create a queue, or change its settings",
-		Args:  arguments(1, 2),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("set NAME [FILTER]", "Create a queue, or change its settings")
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		request := admin.QueueSettings{
 			Filter:      append(args, "")[1],
 			MaxMessages: uint32(s.Messages), MaxBytes: uint32(s.Bytes), MaxAttempts: uint32(s.Attempts), Prefetch: uint32(s.Prefetch),
@@ -92,11 +89,8 @@ func newQueueSet() *cobra.Command {
 }
 
 func newQueueRemove() *cobra.Command {
-	return newAdminCommand(&cobra.Command{
-		Use:   "remove NAME",
-		Short: "Remove a queue and its messages; give NAME.dead to remove only its dead letters",
-		Args:  arguments(1, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("remove NAME", "Remove a queue and its messages; give NAME.dead to remove only its dead letters")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		return node.call(cmd.Context(), http.MethodDelete, "/v1/queues/"+pathSegment(args[0]), nil, nil)
 	})
 }

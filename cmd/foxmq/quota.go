@@ -18,7 +18,7 @@ func newQuota() *cobra.Command {
 }
 
 func newQuotaList() *cobra.Command {
-	return newListCommand(&cobra.Command{Use: "list [USER]", Short: "List users' resource use and quotas, largest users first", Args: arguments(0, 1)},
+	return newListCommand(newCommand("list [USER]", "List users' resource use and quotas, largest users first"),
 		"/v1/quotas?user=", "show them as JSON", func(cmd *cobra.Command, list *admin.AccountList) error {
 			if !list.Enforced {
 				cmd.PrintErrln("Shares and quotas do not apply yet; see `foxmq level`.")
@@ -87,11 +87,8 @@ func newQuotaRemove() *cobra.Command {
 // newQuotaChange returns a command that sets the quota of each pool for which the function "wanted" returns a value.
 func newQuotaChange(name, short string, wanted func(*cobra.Command, admin.Pool) (value string, ok bool)) *cobra.Command {
 	change := admin.QuotaChange{Quota: map[string]int64{}}
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   name + " [USER]",
-		Short: short,
-		Args:  arguments(0, 1),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) (err error) {
+	cmd := newCommand(name+" [USER]", short)
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) (err error) {
 		if change.User = append(args, "")[0]; change.Anonymous == (change.User != "") {
 			return usagef("give either a user or --anonymous")
 		}

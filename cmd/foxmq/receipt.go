@@ -81,17 +81,13 @@ type verifySettings struct {
 
 func newReceiptVerify() *cobra.Command {
 	var o verifySettings
-	cmd := &cobra.Command{
-		Use:   "verify FILE",
-		Short: "Verify a receipt offline and print what it proves; FILE - reads standard input",
-		Args:  arguments(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := o.verify(cmd.InOrStdin(), args[0])
-			if err != nil {
-				return err
-			}
-			return o.print(cmd.OutOrStdout(), p)
-		},
+	cmd := newCommand("verify FILE", "Verify a receipt offline and print what it proves; FILE - reads standard input")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		p, err := o.verify(cmd.InOrStdin(), args[0])
+		if err != nil {
+			return err
+		}
+		return o.print(cmd.OutOrStdout(), p)
 	}
 	config.Bind(cmd.Flags(), &o)
 	return cmd

@@ -33,33 +33,29 @@ func newRestore() *cobra.Command {
 	var o foxmq.Options
 	settings := bindSettings(&o)
 	var check, newCluster bool
-	cmd := &cobra.Command{
-		Use:   "restore FILE [CONFIG_DIR]",
-		Short: "Restore a backup on a stopped node",
-		Long:  restoreLong,
-		Args:  arguments(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			in, err := openInput(cmd.InOrStdin(), args[0])
-			if err != nil {
+	cmd := newCommand("restore FILE [CONFIG_DIR]", "Restore a backup on a stopped node")
+	cmd.Long = restoreLong
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		in, err := openInput(cmd.InOrStdin(), args[0])
+		if err != nil {
+			return err
+		}
+		defer in.Close()
+		b, err := backup.Open(in)
+		switch {
+		case err != nil:
+		case check:
+			err = checkBackup(cmd, b)
+		default:
+			if err := configure(&o, settings, args[1:]); err != nil {
 				return err
 			}
-			defer in.Close()
-			b, err := backup.Open(in)
-			switch {
-			case err != nil:
-			case check:
-				err = checkBackup(cmd, b)
-			default:
-				if err := configure(&o, settings, args[1:]); err != nil {
-					return err
-				}
-				err = restore(cmd, &o, b, newCluster)
-			}
-			if err != nil {
-				return fmt.Errorf("restore %s: %w", args[0], err)
-			}
-			return nil
-		},
+			err = restore(cmd, &o, b, newCluster)
+		}
+		if err != nil {
+			return fmt.Errorf("restore %s: %w", args[0], err)
+		}
+		return nil
 	}
 	for _, name := range []string{"secret-key-file", "secret-key", "data-dir"} {
 		cmd.Flags().AddFlag(settings.Lookup(name))

@@ -10,8 +10,8 @@ import (
 
 func newRetained() *cobra.Command {
 	return newGroup("retained", "List and delete retained messages, also those below $foxmq/",
-		newAdminCommand(&cobra.Command{Use: "list FILTER", Short: "List the topics that retain a message", Args: arguments(1, 1)}, listRetained),
-		newAdminCommand(&cobra.Command{Use: "delete TOPIC", Short: "Delete a retained message; subscribers get an empty one", Args: arguments(1, 1)},
+		newAdminCommand(newCommand("list FILTER", "List the topics that retain a message"), listRetained),
+		newAdminCommand(newCommand("delete TOPIC", "Delete a retained message; subscribers get an empty one"),
 			func(cmd *cobra.Command, node *adminClient, args []string) error {
 				return node.call(cmd.Context(), http.MethodDelete, "/v1/retained/"+pathSegment(args[0]), nil, nil)
 			}),

@@ -37,43 +37,39 @@ func newRun() *cobra.Command {
 	var o foxmq.Options
 	settings := bindSettings(&o)
 	untilEOF := false
-	cmd := &cobra.Command{
-		Use:   "run [CONFIG_DIR]",
-		Short: "Run one node of a cluster",
-		Long:  runLong,
-		Args:  arguments(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := configure(&o, settings, args); err != nil {
-				return err
-			}
-			log, err := newLogger(o.LogFormat, cmd.ErrOrStderr())
-			if err != nil {
-				return err
-			}
-			for _, err := range unusedVariables(settings) {
-				log.Warn(err.Error(), zap.String("hint", hint.Of(err)))
-			}
-			if err := checkAccess(&o, log); err != nil {
-				return err
-			}
-			o.Logger = logging.Slog(log)
-			signal.Ignore(syscall.SIGPIPE) // the node keeps running if the reader of its log exits
-			setMemoryLimit(log)
-			ctx, stop := interruptible(cmd.Context())
-			defer stop()
-			if untilEOF {
-				ctx = untilEnd(ctx, cmd.InOrStdin())
-			}
-			server, err := foxmq.New(o)
-			if err != nil {
-				return err
-			}
-			defer reloadOnHangup(server)()
-			go notifySystemd(ctx, server, log)
-			go limitGarbage(ctx)
-			go cores.Adapt(ctx)
-			return hintOnAccess(server.Run(ctx))
-		},
+	cmd := newCommand("run [CONFIG_DIR]", "Run one node of a cluster")
+	cmd.Long = runLong
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := configure(&o, settings, args); err != nil {
+			return err
+		}
+		log, err := newLogger(o.LogFormat, cmd.ErrOrStderr())
+		if err != nil {
+			return err
+		}
+		for _, err := range unusedVariables(settings) {
+			log.Warn(err.Error(), zap.String("hint", hint.Of(err)))
+		}
+		if err := checkAccess(&o, log); err != nil {
+			return err
+		}
+		o.Logger = logging.Slog(log)
+		signal.Ignore(syscall.SIGPIPE) // the node keeps running if the reader of its log exits
+		setMemoryLimit(log)
+		ctx, stop := interruptible(cmd.Context())
+		defer stop()
+		if untilEOF {
+			ctx = untilEnd(ctx, cmd.InOrStdin())
+		}
+		server, err := foxmq.New(o)
+		if err != nil {
+			return err
+		}
+		defer reloadOnHangup(server)()
+		go notifySystemd(ctx, server, log)
+		go limitGarbage(ctx)
+		go cores.Adapt(ctx)
+		return hintOnAccess(server.Run(ctx))
 	}
 	cmd.Flags().SortFlags = false
 	cmd.Flags().AddFlagSet(settings)

@@ -28,11 +28,8 @@ func newToken() *cobra.Command {
 }
 
 func newTokenShow() *cobra.Command {
-	return newAdminCommand(&cobra.Command{
-		Use:   "show",
-		Short: "Print the token of a node that runs on this machine",
-		Args:  arguments(0, 0),
-	}, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	cmd := newCommand("show", "Print the token of a node that runs on this machine")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		_, err := node.ask(cmd.Context(), http.MethodGet, "/v1/whoami", nil)
 		if err == nil {
 			fmt.Fprintln(cmd.OutOrStdout(), node.bearer())
@@ -50,68 +47,55 @@ func newTokenAdd() *cobra.Command {
 	var o struct {
 		Role string `flag:"role" is:"role" default:"viewer" of:"administrator,viewer,publisher" help:"administrator, viewer (changes nothing and sees no payloads) or publisher"`
 	}
-	cmd := &cobra.Command{
-		Use:   "add NAME [CONFIG_DIR]",
-		Short: "Create a token and print it; it cannot be shown again",
-		Long:  tokenLong,
-		Args:  arguments(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			token, err := tokens.Add(tokensFile(args[1:]), tokens.Caller{Name: args[0], Role: tokens.Role(o.Role)})
-			if err != nil {
-				return hint.On(err, fs.ErrNotExist, "name the node's configuration directory: foxmq token add NAME CONFIG_DIR")
-			}
-			fmt.Fprintln(cmd.OutOrStdout(), token)
-			return nil
-		},
+	cmd := newCommand("add NAME [CONFIG_DIR]", "Create a token and print it; it cannot be shown again")
+	cmd.Long = tokenLong
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		token, err := tokens.Add(tokensFile(args[1:]), tokens.Caller{Name: args[0], Role: tokens.Role(o.Role)})
+		if err != nil {
+			return hint.On(err, fs.ErrNotExist, "name the node's configuration directory: foxmq token add NAME CONFIG_DIR")
+		}
+		fmt.Fprintln(cmd.OutOrStdout(), token)
+		return nil
 	}
 	config.Bind(cmd.Flags(), &o)
 	return cmd
 }
 
 func newTokenList() *cobra.Command {
-	return &cobra.Command{
-		Use:   "list [CONFIG_DIR]",
-		Short: "List the names and roles of the tokens",
-		Args:  arguments(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			all, err := tokens.List(tokensFile(args))
-			if err != nil {
-				return err
-			}
-			t := newTable(cmd.OutOrStdout(), "NAME\tROLE")
-			for _, c := range all {
-				fmt.Fprintf(t, "%s\t%s\n", c.Name, c.Role)
-			}
-			return t.Flush()
-		},
+	cmd := newCommand("list [CONFIG_DIR]", "List the names and roles of the tokens")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		all, err := tokens.List(tokensFile(args))
+		if err != nil {
+			return err
+		}
+		t := newTable(cmd.OutOrStdout(), "NAME\tROLE")
+		for _, c := range all {
+			fmt.Fprintf(t, "%s\t%s\n", c.Name, c.Role)
+		}
+		return t.Flush()
 	}
+	return cmd
 }
 
 func newTokenRemove() *cobra.Command {
-	return &cobra.Command{
-		Use:   "remove NAME [CONFIG_DIR]",
-		Short: "Remove a token",
-		Args:  arguments(1, 2),
-		RunE:  func(_ *cobra.Command, args []string) error { return tokens.Remove(tokensFile(args[1:]), args[0]) },
-	}
+	cmd := newCommand("remove NAME [CONFIG_DIR]", "Remove a token")
+	cmd.RunE = func(_ *cobra.Command, args []string) error { return tokens.Remove(tokensFile(args[1:]), args[0]) }
+	return cmd
 }
 
 func newTokenGenerate() *cobra.Command {
-	return &cobra.Command{
-		Use:   "generate FILE",
-		Short: "Write a random token for --admin-token-file, unless the file already has one",
-		Args:  arguments(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			path := args[0]
-			_, err := config.Token("", path)
-			if !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-			if err := files.WriteAll([]files.File{{Path: path, Data: []byte(tokens.New() + "\n"), Mode: 0o600}}, false); err != nil {
-				return err
-			}
-			fmt.Fprintln(cmd.ErrOrStderr(), "wrote a token to", path)
-			return nil
-		},
+	cmd := newCommand("generate FILE", "Write a random token for --admin-token-file, unless the file already has one")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path := args[0]
+		_, err := config.Token("", path)
+		if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if err := files.WriteAll([]files.File{{Path: path, Data: []byte(tokens.New() + "\n"), Mode: 0o600}}, false); err != nil {
+			return err
+		}
+		fmt.Fprintln(cmd.ErrOrStderr(), "wrote a token to", path)
+		return nil
 	}
+	return cmd
 }

@@ -38,14 +38,11 @@ type traceOptions struct {
 
 func newTrace() *cobra.Command {
 	var o traceOptions
-	cmd := newAdminCommand(&cobra.Command{
-		Use:       "trace KIND VALUE",
-		Short:     "Follow messages through the cluster, and show how long each step takes",
-		Long:      traceLong,
-		Example:   "  foxmq trace topic 'sensors/#' -C 1\n  foxmq trace client pump-7 --payload text",
-		Args:      arguments(2, 2),
-		ValidArgs: []string{"client", "topic", "address"},
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	cmd := newCommand("trace KIND VALUE", "Follow messages through the cluster, and show how long each step takes")
+	cmd.Long = traceLong
+	cmd.Example = "  foxmq trace topic 'sensors/#' -C 1\n  foxmq trace client pump-7 --payload text"
+	cmd.ValidArgs = []string{"client", "topic", "address"}
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		spec, err := o.spec(args[0], args[1])
 		if err != nil {
 			return &usageError{err}
