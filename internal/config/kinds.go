@@ -20,9 +20,9 @@ var kinds = map[string]func(string) (any, error){
 	"name":      parseName,
 	"server":    parseReference,
 	"token":     parseToken,
-	"networks":  parseNetworks,
-	"sites":     parseOrigins,
-	"filters":   parseFilters,
+	"networks":  listOf(ParseNetwork),
+	"sites":     listOf(parseOrigin),
+	"filters":   listOf(parseFilter),
 	"time,size": parseRetention,
 }
 
@@ -58,17 +58,19 @@ func parseReference(s string) (any, error) {
 	return s, nil
 }
 
-// parseNetworks reads networks in CIDR notation. A plain address is a network with only that address.
-func parseNetworks(s string) (any, error) {
-	var all []netip.Prefix
-	for _, part := range splitList(s) {
-		p, err := ParseNetwork(part)
-		if err != nil {
-			return nil, err
+// listOf returns the parser of a list whose elements are separated by commas.
+func listOf[T any](parse func(string) (T, error)) func(string) (any, error) {
+	return func(s string) (any, error) {
+		var all []T
+		for _, part := range splitList(s) {
+			element, err := parse(part)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, element)
 		}
-		all = append(all, p)
+		return all, nil
 	}
-	return all, nil
 }
 
 // ParseNetwork reads one network in CIDR notation, or one address.
@@ -83,16 +85,12 @@ func ParseNetwork(s string) (netip.Prefix, error) {
 	return p.Masked(), nil
 }
 
-// parseOrigins reads a list of web origins [RFC 6454, section 6.2]. Each has only a scheme, a host and an optional port.
-func parseOrigins(s string) (any, error) {
-	all := splitList(s)
-	for _, part := range all {
-		u, err := url.Parse(part)
-		if err != nil || u.Scheme == "" || u.Host == "" || part != u.Scheme+"://"+u.Host {
-			return nil, fmt.Errorf("%q is not an origin such as https://example.org", part)
-		}
+// parseOrigin reads a web origin [RFC 6454, section 6.2]: only a scheme, a host and an optional port.
+func parseOrigin(s string) (string, error) {
+	if u, err := url.Parse(s); err != nil || u.Scheme == "" || u.Host == "" || s != u.Scheme+"://"+u.Host {
+		return "", fmt.Errorf("%q is not an origin such as https://example.org", s)
 	}
-	return all, nil
+	return s, nil
 }
 
 // ParseRetention reads a retention limit: a time, a size, or both separated by a comma. A part that is not given is 0.
@@ -121,14 +119,11 @@ func parseRetention(s string) (any, error) {
 	return s, err
 }
 
-func parseFilters(s string) (any, error) {
-	all := splitList(s)
-	for _, part := range all {
-		if !topic.ValidFilter(part) {
-			return nil, fmt.Errorf("%q is not a topic filter such as camera/+/frames or private/#", part)
-		}
+func parseFilter(s string) (string, error) {
+	if !topic.ValidFilter(s) {
+		return "", fmt.Errorf("%q is not a topic filter such as camera/+/frames or private/#", s)
 	}
-	return all, nil
+	return s, nil
 }
 
 // Bounds on the token of the admin listener, in bytes. A shorter one could be guessed.

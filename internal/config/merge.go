@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path/filepath"
 	"regexp"
@@ -18,21 +17,22 @@ import (
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
 
-// envNames returns the environment variables for a flag; the first one that is set wins. FOXMQ_LOG is already used for the log level, like
-// RUST_LOG, so the variable for --log, which sets the log format, has another name.
-func envNames(flag string) []string {
-	switch flag {
-	case "log":
-		return []string{"FOXMQ_LOG_FORMAT"}
-	case "secret-key":
-		return []string{"FOXMQ_SECRET_KEY", "SECRET_KEY"}
-	default:
-		return []string{"FOXMQ_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))}
+// Variable returns the name of the variable that sets a flag. FOXMQ_LOG is already used for the log level, like RUST_LOG, so the variable
+// for --log, which sets the log format, has another name.
+func Variable(flag string) string {
+	if flag == "log" {
+		return "FOXMQ_LOG_FORMAT"
 	}
+	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// Variable returns the name of the variable that sets a flag.
-func Variable(flag string) string { return envNames(flag)[0] }
+// lookupEnv returns the variable that sets a flag, and its value, or "" if it is not set. The key may also be in SECRET_KEY.
+func lookupEnv(getenv func(string) string, flag string) (name, value string) {
+	if name = Variable(flag); flag == "secret-key" && getenv(name) == "" {
+		name = "SECRET_KEY"
+	}
+	return name, getenv(name)
+}
 
 // Merge sets each flag that was not on the command line from the environment, or else from the settings file, which need not exist.
 // The error has a line for each mistake, which names the variable, or the file and the line. Getenv returns "" for an unset variable.
@@ -44,15 +44,9 @@ func Merge(flags *pflag.FlagSet, getenv func(string) string, settingsFile string
 func MergeEnv(flags *pflag.FlagSet, getenv func(string) string) error {
 	var errs []error
 	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Changed {
-			return
-		}
-		for _, name := range envNames(f.Name) {
-			if v := getenv(name); v != "" {
-				if err := set(flags, f.Name, v); err != nil {
-					errs = append(errs, fmt.Errorf("%s: %w", name, err))
-				}
-				return
+		if name, v := lookupEnv(getenv, f.Name); v != "" && !f.Changed {
+			if err := set(flags, f.Name, v); err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w", name, err))
 			}
 		}
 	})
@@ -74,10 +68,7 @@ func set(flags *pflag.FlagSet, name, value string) error {
 
 func mergeFile(flags *pflag.FlagSet, path string) error {
 	data, err := files.ReadText(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	if files.UnlessMissing(err) != nil {
 		return fmt.Errorf("read configuration: %w", err)
 	}
 	return mergeSettings(flags, path, data)
@@ -124,10 +115,8 @@ func mergeSetting(flags *pflag.FlagSet, key string, v any) error {
 // then the settings file, and returns "" if neither has the setting. It ignores an unreadable file, since the node may still be running
 // with an earlier, valid version of the file.
 func Lookup(getenv func(string) string, dir, flag string) string {
-	for _, name := range envNames(flag) {
-		if v := getenv(name); v != "" {
-			return v
-		}
+	if _, v := lookupEnv(getenv, flag); v != "" {
+		return v
 	}
 	path := filepath.Join(dir, SettingsFile)
 	data, err := files.ReadText(path)
