@@ -83,7 +83,7 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 	var commands []replica.Command
 	for _, at := range refused {
 		r := batch[at]
-		l := deadLetter{Message: toReplica(&r.Message), Client: r.ClientID, Reason: outcomes[at].Error()}
+		l := deadLetter{Message: replica.Message(r.Message), Client: r.ClientID, Reason: outcomes[at].Error()}
 		l.Message.Topic, l.Time, l.User, l.Event, l.Ending = cmp.Or(r.Event, r.Topic), r.Time.UTC(), r.Username, r.Event, r.Reason
 		l.Node, _ = strconv.Atoi(r.Node) // always a number: appendRecords has formatted it
 		var cmd *replica.Import

@@ -122,14 +122,14 @@ func (in *inbox) Offsets(ctx context.Context) (map[string]connector.Offset, erro
 	}
 	offsets := map[string]connector.Offset{}
 	return offsets, in.cfg.Node.Do(func(m *replica.Machine) {
-		m.BridgeOffsets(in.spec.Name, func(source string, last replica.Offset) { offsets[source] = connector.Offset(last) })
+		m.BridgeOffsets(in.spec.Name, func(source string, last replica.Offset) { offsets[source] = last })
 	})
 }
 
 // command returns the import that publishes a received message. If the message is one that the node would refuse from a client, the import
 // stores it as a dead letter instead. The result is nil if the message is to be ignored.
 func (in *inbox) command(m *connector.Incoming) *replica.Import {
-	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: toReplica(&m.Message)}
+	cmd := &replica.Import{Name: in.spec.Name, Term: in.term, Message: replica.Message(m.Message)}
 	to := &cmd.Message
 	to.Properties = replica.WithoutInstructions(to.Properties) // else a bridge could take them to a cluster that obeys
 	if m.From >= 0 {
@@ -161,7 +161,7 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 			cmd.Message.Topic = fmt.Sprintf("%s%s%x", replica.RefusedTopics(in.spec.Name), incomingID, sum[:13])
 		}
 	}
-	cmd.Source, cmd.Offset = m.Source, replica.Offset(m.Offset)
+	cmd.Source, cmd.Offset = m.Source, m.Offset
 	return cmd
 }
 

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
@@ -167,13 +166,7 @@ func (o *owner) exchange(ctx, alive context.Context, conn connector.Conn) error 
 
 // report records why the bridge is failing; nil means that it works.
 func (o *owner) report(err error) {
-	switch {
-	case !o.problem.set(err):
-	case err != nil:
-		o.log.Warn("bridge is failing; retrying", zap.Error(err))
-	default:
-		o.log.Info("bridge works again")
-	}
+	o.problem.set(err, o.log, "bridge is failing; retrying", "bridge works again")
 }
 
 // Get implements connector.Note.

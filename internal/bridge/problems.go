@@ -27,24 +27,30 @@ func (p *problem) get() string {
 	return text
 }
 
-// set records the error; nil clears it. It reports whether the problem has just begun or ended.
-func (p *problem) set(err error) (changed bool) {
+// set records the error; nil clears it. If the problem has just begun or ended, it logs the message for that.
+func (p *problem) set(err error, log *zap.Logger, begun, ended string) {
 	text := ""
 	if err != nil {
 		text = printable(err.Error())
 	}
-	old, _ := p.text.Swap(text).(string)
-	return (old == "") != (text == "")
+	if old, _ := p.text.Swap(text).(string); old == "" && text != "" {
+		log.Warn(begun, zap.Error(err))
+	} else if old != "" && text == "" {
+		log.Info(ended)
+	}
 }
 
 // printable shortens a text from a remote system, and makes it safe for a terminal and for an MQTT property.
-func printable(text string) string {
+func printable(text string) string { return Printable(text, 400) }
+
+// Printable cuts a text to the given number of characters, and replaces those that are not printable by spaces.
+func Printable(text string, most int) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return ' '
-	}, fmt.Sprintf("%.400s", text))
+	}, fmt.Sprintf("%.*s", most, text))
 }
 
 // partialProblems are the ongoing errors of single filters, topics or keys. It is safe for concurrent use.

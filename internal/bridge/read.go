@@ -133,7 +133,7 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 			r.Event, r.Reason, r.ID.Number = event.name, event.reason, uint32(len(e.Items)+i) // higher than any message's number
 			r.Target = o.plan.EventsTo
 		} else {
-			r.Message = toConnector(history.Message(item))
+			r.Message = connector.Message(*history.Message(item))
 			// Another cluster's bridge cannot name its cluster in a property if it uses MQTT 3.1.1, so take the name from its client ID.
 			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID))
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})
@@ -146,16 +146,4 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 	}
 	slices.SortFunc(records[first:], func(a, b *connector.Record) int { return cmp.Compare(a.ID.Number, b.ID.Number) })
 	return records
-}
-
-func toReplica(m *connector.Message) replica.Message {
-	return replica.Message{
-		Topic: m.Topic, Payload: m.Payload, Properties: m.Properties, Expiry: m.Expiry, HasExpiry: m.HasExpiry, QoS: m.QoS, Retain: m.Retain,
-	}
-}
-
-func toConnector(m *replica.Message) connector.Message {
-	return connector.Message{
-		Topic: m.Topic, Payload: m.Payload, Properties: m.Properties, Expiry: m.Expiry, HasExpiry: m.HasExpiry, QoS: m.QoS, Retain: m.Retain,
-	}
 }

@@ -90,13 +90,7 @@ var errNoStream = errors.New("this node's history lacks the stream at the bridge
 
 // reportFit records why this node cannot run the bridge; nil means that it can.
 func (r *runner) reportFit(err error) {
-	switch {
-	case !r.unfit.set(err):
-	case err != nil:
-		r.log.Warn("this node cannot take the bridge", zap.Error(err))
-	default:
-		r.log.Info("this node can take the bridge now")
-	}
+	r.unfit.set(err, r.log, "this node cannot take the bridge", "this node can take the bridge now")
 }
 
 // claimDelay returns how long this node waits before it claims the bridge. It varies by node and bridge, to spread bridges over nodes.

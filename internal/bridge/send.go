@@ -173,10 +173,8 @@ func (w *window) commitPosition(batch []connector.Record) (last connector.Record
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, l := range w.lanes {
-		if len(l.records) > 0 && before(l.records[0].ID, last) {
-			return connector.RecordID{}
-		}
+	if w.anyLane(func(l *lane) bool { return len(l.records) > 0 && before(l.records[0].ID, last) }) {
+		return connector.RecordID{}
 	}
 	return last
 }

@@ -138,12 +138,7 @@ func (o *owner) blameRecord(r *connector.Record, alone bool, took time.Duration,
 func (w *window) ready() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, l := range w.lanes {
-		if len(l.records) > 0 && l.due.IsZero() {
-			return true
-		}
-	}
-	return w.fresh.Len() > 0
+	return w.fresh.Len() > 0 || w.anyLane(func(l *lane) bool { return len(l.records) > 0 && l.due.IsZero() })
 }
 
 // takeSuspect returns a batch with the suspect that has been due longest, or nil.

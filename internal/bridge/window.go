@@ -249,8 +249,13 @@ func (w *window) progress() (position, finished uint64) {
 func (w *window) delayed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	return w.anyLane(func(l *lane) bool { return !l.due.IsZero() })
+}
+
+// anyLane reports whether a condition holds for some lane. The caller holds mu.
+func (w *window) anyLane(holds func(*lane) bool) bool {
 	for _, l := range w.lanes {
-		if !l.due.IsZero() {
+		if holds(l) {
 			return true
 		}
 	}

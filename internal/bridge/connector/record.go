@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // RecordID identifies a record by its position in the ordered stream.
@@ -32,16 +34,8 @@ func ParseRecordID(s string) (p RecordID, err error) {
 	return p, nil
 }
 
-// Message is an MQTT message.
-type Message struct {
-	Topic      string
-	Payload    []byte
-	Properties []byte // in wire form; see mqtt.ParseForward
-	Expiry     uint32 // seconds until the message expires; valid only if HasExpiry is set
-	HasExpiry  bool
-	QoS        byte
-	Retain     bool
-}
+// Message is an MQTT message. Its fields Sender and Direct are not set.
+type Message replica.Message
 
 // The names of client events, which are the same as in the EMQX broker.
 const (
@@ -66,7 +60,7 @@ type Record struct {
 }
 
 // Offset is a position in a Kafka partition or a Redis stream, compared element by element: {offset, 0} in Kafka, an entry's ID in Redis.
-type Offset [2]uint64
+type Offset = replica.Offset
 
 // Incoming is a message from the remote system.
 type Incoming struct {

@@ -3,7 +3,6 @@ package connector
 import (
 	"cmp"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -44,17 +43,15 @@ func (s *Secret) Check(key string) error {
 	if s == nil {
 		return nil
 	}
-	if (s.File == "") == (s.Variable == "") {
-		return fmt.Errorf(`%s: want { file = "NAME" } or { variable = "BRIDGE_NAME" }`, key)
-	}
 	return cmp.Or(
-		Want(s.Variable == "" || strings.HasPrefix(s.Variable, "BRIDGE_"), key+": the variable's name must begin with BRIDGE_"),
+		Want((s.File == "") != (s.Variable == ""), `%s: want { file = "NAME" } or { variable = "BRIDGE_NAME" }`, key),
+		Want(s.Variable == "" || strings.HasPrefix(s.Variable, "BRIDGE_"), "%s: the variable's name must begin with BRIDGE_", key),
 		checkFile(key, s.File),
 	)
 }
 
 func checkFile(key, name string) error {
-	return Want(name == "" || filepath.IsLocal(name), key+`: want the name of a file in the node's directory "secrets"`)
+	return Want(name == "" || filepath.IsLocal(name), `%s: want the name of a file in the node's directory "secrets"`, key)
 }
 
 // Read returns the secret without its line end, or "" if s is nil. Errors begin with the setting's key.
@@ -121,10 +118,10 @@ type Login struct {
 	Password *Secret `toml:"password"`
 }
 
-// Want returns an error with the text unless ok is true. Settings.Check passes such results to cmp.Or to get the first error.
-func Want(ok bool, text string) error {
+// Want returns the formatted error unless ok is true. Settings.Check passes such results to cmp.Or to get the first error.
+func Want(ok bool, format string, args ...any) error {
 	if ok {
 		return nil
 	}
-	return errors.New(text)
+	return fmt.Errorf(format, args...)
 }

@@ -48,11 +48,7 @@ var codecs = map[string]func() kgo.CompressionCodec{
 
 // Load implements connector.Settings.
 func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
-	encryption, err := s.LoadTLS(b.Dir, s.Encrypts(s.TLS, s.Brokers...))
-	if err != nil {
-		return nil, err
-	}
-	password, err := s.Password.Read(b.Dir, "password")
+	encryption, password, err := s.LoadSecrets(b.Dir, s.Encrypts(s.TLS, s.Brokers...), s.Password, "password")
 	if err != nil {
 		return nil, err
 	}

@@ -55,7 +55,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		connector.Want(len(s.ClientID)+len(s.Username) <= math.MaxUint16, "client-id, username: too long for MQTT"),
 		connector.Want(s.keepAlive() >= time.Second && s.keepAlive() <= 18*time.Hour, "keep-alive: want 1s to 18h"),
 		connector.Want(s.BridgeBit == nil || !s.v5(), `bridge-bit: only with version = "3.1.1"`),
-		connector.Want(s.Window >= 0 && s.Window <= connector.BatchSize, fmt.Sprint("window: want 1 to ", connector.BatchSize)),
+		connector.Want(s.Window >= 0 && s.Window <= connector.BatchSize, "window: want 1 to %d", connector.BatchSize),
 		connector.Want(s.Password == nil || s.Username != "", "password: needs a username"),
 		s.Password.Check("password"),
 		s.CheckTLS(slices.Contains([]string{"mqtts", "wss", "quic"}, server.URL.Scheme)),
@@ -68,15 +68,12 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 	if err != nil {
 		return nil, fmt.Errorf("url: %w", err)
 	}
-	if server.TLS, err = s.LoadTLS(b.Dir, true); err != nil {
+	var password string
+	if server.TLS, password, err = s.LoadSecrets(b.Dir, true, s.Password, "password"); err != nil {
 		return nil, err
 	}
 	if s.ALPN != "" {
 		server.TLS.NextProtos = []string{s.ALPN}
-	}
-	password, err := s.Password.Read(b.Dir, "password")
-	if err != nil {
-		return nil, err
 	}
 	options := client.Options{
 		Version: versions[s.Version], ClientID: cmp.Or(s.ClientID, b.ID()), Username: s.Username, Password: password,

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -29,10 +30,8 @@ type channels struct {
 
 func openChannels(ctx context.Context, base *conn) (connector.Conn, error) {
 	c := &channels{conn: base, denied: map[string]int{}}
-	for _, from := range c.bridge.In {
-		c.patterns = append(c.patterns, from.Name)
-	}
-	if c.patterns == nil {
+	c.patterns = container.Map(c.bridge.In, func(from connector.From) string { return from.Name })
+	if len(c.patterns) == 0 {
 		return c, nil
 	}
 	c.forbidden, c.subscription = c.patterns, c.client.PSubscribe(ctx)

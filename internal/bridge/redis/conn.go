@@ -35,11 +35,7 @@ type conn struct {
 
 // Load implements connector.Settings.
 func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
-	encryption, err := s.LoadTLS(b.Dir, s.Encrypts(s.TLS, s.Server))
-	if err != nil {
-		return nil, err
-	}
-	password, err := s.Password.Read(b.Dir, "password")
+	encryption, password, err := s.LoadSecrets(b.Dir, s.Encrypts(s.TLS, s.Server), s.Password, "password")
 	if err != nil {
 		return nil, err
 	}

@@ -115,23 +115,16 @@ func (p *Plan) checkKeys() error {
 	p.BatchSize, p.Limit = cmp.Or(p.BatchSize, new(defaultBatch)), cmp.Or(p.Limit, Size{defaultLimit})
 	p.RetryMax = cmp.Or(p.RetryMax, Delay{max(defaultRetryMax, p.RetryMin.Duration())})
 	p.RetryMin = cmp.Or(p.RetryMin, Delay{min(defaultRetryMin, p.RetryMax.Duration())})
-	switch {
-	case !replica.ValidBridgeName(p.Name):
-		return fmt.Errorf("name: want up to %d lower-case letters, digits, - and _, beginning with a letter or digit", replica.MaxBridgeName)
-	case p.Key != ByTopic && p.Key != ByClient:
-		return fmt.Errorf("key: want %q or %q", ByTopic, ByClient)
-	case p.AtLimit != DropOldest && p.AtLimit != Refuse:
-		return fmt.Errorf("at-limit: want %q or %q", DropOldest, Refuse)
-	case *p.BatchSize < 1 || *p.BatchSize > maxBatch:
-		return fmt.Errorf("batch-size: want a number from 1 to %d", maxBatch)
-	case p.RetryMin.Duration() > p.RetryMax.Duration():
-		return errors.New("retry-min: want at most retry-max")
-	case len(p.Out)+len(p.In)+len(p.Events) == 0:
-		return errors.New("it has nothing to do; add [[bridge.out]] or [[bridge.in]]")
-	case max(len(p.Out), len(p.In)) > replica.MaxBridgeFilters:
-		return fmt.Errorf("it has more than %d rules in one direction", replica.MaxBridgeFilters)
-	}
-	return nil
+	return cmp.Or(
+		connector.Want(replica.ValidBridgeName(p.Name),
+			"name: want up to %d lower-case letters, digits, - and _, beginning with a letter or digit", replica.MaxBridgeName),
+		connector.Want(p.Key == ByTopic || p.Key == ByClient, "key: want %q or %q", ByTopic, ByClient),
+		connector.Want(p.AtLimit == DropOldest || p.AtLimit == Refuse, "at-limit: want %q or %q", DropOldest, Refuse),
+		connector.Want(*p.BatchSize >= 1 && *p.BatchSize <= maxBatch, "batch-size: want a number from 1 to %d", maxBatch),
+		connector.Want(p.RetryMin.Duration() <= p.RetryMax.Duration(), "retry-min: want at most retry-max"),
+		connector.Want(len(p.Out)+len(p.In)+len(p.Events) > 0, "it has nothing to do; add [[bridge.out]] or [[bridge.in]]"),
+		connector.Want(max(len(p.Out), len(p.In)) <= replica.MaxBridgeFilters, "it has more than %d rules in one direction", replica.MaxBridgeFilters),
+	)
 }
 
 func (p *Plan) checkConnector() (err error) {
@@ -155,19 +148,16 @@ func (p *Plan) checkConnector() (err error) {
 }
 
 func (p *Plan) checkEvents() error {
-	switch {
-	case slices.ContainsFunc(p.Events, func(e string) bool { return e != connector.Connected && e != connector.Disconnected }):
-		return fmt.Errorf("events: want %q or %q", connector.Connected, connector.Disconnected)
-	case len(p.Events) > 0 && !p.Traits.Events:
-		return errors.New("events: this kind of bridge takes no client events")
-	case p.EventsTo != "" && p.Kafka == nil && p.Redis == nil:
-		return errors.New("events-to: only for Kafka and Redis")
-	}
-	p.EventsTo = cmp.Or(p.EventsTo, defaultEventsTo)
-	if err := kafka.CheckTopic(p.EventsTo); err != nil && p.Kafka != nil {
-		return fmt.Errorf("events-to: %w", err)
-	}
-	return nil
+	unknown := func(e string) bool { return e != connector.Connected && e != connector.Disconnected }
+	written := p.EventsTo
+	p.EventsTo = cmp.Or(written, defaultEventsTo)
+	invalid := kafka.CheckTopic(p.EventsTo)
+	return cmp.Or(
+		connector.Want(!slices.ContainsFunc(p.Events, unknown), "events: want %q or %q", connector.Connected, connector.Disconnected),
+		connector.Want(len(p.Events) == 0 || p.Traits.Events, "events: this kind of bridge takes no client events"),
+		connector.Want(written == "" || p.Kafka != nil || p.Redis != nil, "events-to: only for Kafka and Redis"),
+		connector.Want(p.Kafka == nil || invalid == nil, "events-to: %w", invalid),
+	)
 }
 
 func (p *Plan) checkOut() error {
@@ -229,18 +219,13 @@ func (in *In) filter() string {
 }
 
 func (m *Mapping) check(filter string, fields ...string) (err error) {
-	switch {
-	case m.QoS != nil && (*m.QoS < 0 || *m.QoS > 2):
-		return errors.New("qos: want 0, 1 or 2")
-	case m.MaxQoS != nil && (*m.MaxQoS < 0 || *m.MaxQoS > 2 || m.QoS != nil):
-		return errors.New("max-qos: want 0, 1 or 2, and no qos in the same rule")
-	case m.Retain != nil && *m.Retain:
-		return errors.New("retain: want false, which clears the flag; without the key a message keeps its own")
-	}
-	if m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields); err != nil {
-		return fmt.Errorf("to: %w", err)
-	}
-	return nil
+	m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields)
+	return cmp.Or(
+		connector.Want(m.QoS == nil || *m.QoS >= 0 && *m.QoS <= 2, "qos: want 0, 1 or 2"),
+		connector.Want(m.MaxQoS == nil || *m.MaxQoS >= 0 && *m.MaxQoS <= 2 && m.QoS == nil, "max-qos: want 0, 1 or 2, and no qos in the same rule"),
+		connector.Want(m.Retain == nil || !*m.Retain, "retain: want false, which clears the flag; without the key a message keeps its own"),
+		connector.Want(err == nil, "to: %w", err),
+	)
 }
 
 // remedies add advice to the TOML decoder's errors for common mistakes.

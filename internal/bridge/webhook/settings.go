@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -47,33 +46,25 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	)
 }
 
-func (s *Settings) checkHeaders() error {
+func (s *Settings) checkHeaders() (first error) {
 	for _, name := range slices.Sorted(maps.Keys(s.Headers)) {
-		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(s.Headers[name]) {
-			return fmt.Errorf("headers: %q is not a valid header", name)
-		}
-		if slices.Contains(credentials, http.CanonicalHeaderKey(name)) {
-			return fmt.Errorf(`headers: %s is a secret; write secret-headers = { %[1]s = { file = "NAME" } }`, name)
-		}
+		valid := httpguts.ValidHeaderFieldName(name) && httpguts.ValidHeaderFieldValue(s.Headers[name])
+		secret := slices.Contains(credentials, http.CanonicalHeaderKey(name))
+		first = cmp.Or(first,
+			connector.Want(valid, "headers: %q is not a valid header", name),
+			connector.Want(!secret, `headers: %s is a secret; write secret-headers = { %[1]s = { file = "NAME" } }`, name))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.SecretHeaders)) {
-		if !httpguts.ValidHeaderFieldName(name) {
-			return fmt.Errorf("secret-headers: %q is not a valid header", name)
-		}
-		if err := s.SecretHeaders[name].Check("secret-headers." + name); err != nil {
-			return err
-		}
+		first = cmp.Or(first,
+			connector.Want(httpguts.ValidHeaderFieldName(name), "secret-headers: %q is not a valid header", name),
+			s.SecretHeaders[name].Check("secret-headers."+name))
 	}
-	return nil
+	return first
 }
 
 // Load implements connector.Settings.
 func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
-	encryption, err := s.LoadTLS(b.Dir, true)
-	if err != nil {
-		return nil, err
-	}
-	secret, err := s.Secret.Read(b.Dir, "secret")
+	encryption, secret, err := s.LoadSecrets(b.Dir, true, s.Secret, "secret")
 	if err != nil {
 		return nil, err
 	}
