@@ -3,11 +3,10 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -45,14 +44,7 @@ func (k *kind) problem(node int, subject, text string) inspect.Problem {
 }
 
 // printable makes a text safe for a terminal and limits its length. Parts of it may come from clients, peers or remote systems.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return ' '
-	}, fmt.Sprintf("%.600s", text))
-}
+func printable(text string) string { return bridge.Printable(text, 600) }
 
 // check holds the data that each kind's find function examines, and collects the problems that they find.
 type check struct {

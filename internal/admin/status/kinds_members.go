@@ -99,20 +99,16 @@ const throttledTooLong = 10 * time.Second
 // offences describes a peer's protocol violations and rate limiting since this node's start, and for how much longer the peer is blocked.
 func offences(p *gossip.PeerStatus, seen *node.PeerStatus) string {
 	var all []string
-	for _, o := range []struct {
-		count uint64
-		what  string
-	}{
-		{p.Malformed, "malformed"},
-		{p.Breaches, "breaches"},
-		{p.Crowdings, "crowdings"},
-		{seen.BadSignatures, "bad signatures"},
-		{seen.Forks, "forks"},
-	} {
-		if o.count > 0 {
-			all = append(all, fmt.Sprintf("%s %d", o.what, o.count))
+	add := func(what string, count uint64) {
+		if count > 0 {
+			all = append(all, fmt.Sprintf("%s %d", what, count))
 		}
 	}
+	add("malformed", p.Malformed)
+	add("breaches", p.Breaches)
+	add("crowdings", p.Crowdings)
+	add("bad signatures", seen.BadSignatures)
+	add("forks", seen.Forks)
 	if seen.Slowed >= throttledTooLong {
 		all = append(all, "slowed for "+seen.Slowed.Round(time.Second).String())
 	}

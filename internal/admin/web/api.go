@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
@@ -27,6 +28,11 @@ func link(path string, pairs ...any) string {
 
 // segment escapes a name so that it is exactly one segment of an API path.
 func segment(name string) string { return strings.ReplaceAll(url.PathEscape(name), ".", "%2E") }
+
+// path returns a path of the API. Each $NAME in the pattern stands for that parameter of the browser's query.
+func (v *visit) path(pattern string) string {
+	return os.Expand(pattern, func(name string) string { return segment(v.Query.Get(name)) })
+}
 
 // request returns a request to the API, with the context and the remote address of the browser's request.
 func request(from *http.Request, method, target string, body any) *http.Request {

@@ -9,17 +9,6 @@ import (
 
 func bridges(v *visit) (any, error) { return get[bridge.Overview](v, "/v1/bridges") }
 
-func bridgePath(v *visit, last string) string {
-	return "/v1/bridges/" + segment(v.Query.Get("name")) + "/" + last
-}
-
-// steerBridge returns an action that calls PUT /v1/bridges/<name>/<last>. The confirmation that the user sees is "<done> <name>."
-func steerBridge(last, done string) action {
-	return func(v *visit) (next, outcome string, err error) {
-		return "/bridges", done + " " + short(v.Query.Get("name")) + ".", v.call(http.MethodPut, bridgePath(v, last), nil, nil)
-	}
-}
-
 func refused(v *visit) (any, error) {
 	return get[bridge.Refusals](v, "/v1/bridges/refused", append(v.parameters("name", "cursor"), "limit", pageRows)...)
 }
@@ -30,7 +19,7 @@ func changeRefused(v *visit, method, last string, into any) (next string, err er
 	if id := v.Query.Get("id"); id != "" {
 		last += "/" + segment(id)
 	}
-	return link("/refused", v.parameters("name")...), v.call(method, bridgePath(v, last), nil, into)
+	return link("/refused", v.parameters("name")...), v.call(method, v.path("/v1/bridges/$name/")+last, nil, into)
 }
 
 func discardRefused(v *visit) (next, outcome string, err error) {
@@ -49,6 +38,6 @@ func resendRefused(v *visit) (next, outcome string, err error) {
 
 func skipBridge(v *visit) (next, outcome string, err error) {
 	var loss bridge.Loss
-	err = v.call(http.MethodPost, link(bridgePath(v, "skip"), "all", v.Query.Get("all")), nil, &loss)
+	err = v.call(http.MethodPost, link(v.path("/v1/bridges/$name/skip"), "all", v.Query.Get("all")), nil, &loss)
 	return "/bridges", fmt.Sprintf("Skipped the indexes %s to %s.", count(loss.First), count(loss.Last)), err
 }

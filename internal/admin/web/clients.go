@@ -35,7 +35,7 @@ func subscriptions(v *visit) (any, error) {
 }
 
 func client(v *visit) (any, error) {
-	return get[inspect.ClientDetail](v, "/v1/clients/"+segment(v.Query.Get("id")), "payload_limit", shortText)
+	return get[inspect.ClientDetail](v, v.path("/v1/clients/$id"), "payload_limit", shortText)
 }
 
 func disconnect(v *visit) (next, outcome string, err error) {
@@ -61,9 +61,4 @@ func addBan(v *visit) (next, outcome string, err error) {
 	form := v.r.PostForm
 	ban := admin.BanRequest{Kind: form.Get("kind"), Value: form.Get("value"), Seconds: uint32(seconds), Reason: form.Get("reason")}
 	return "/bans", "Banned " + short(ban.Value) + ".", v.call(http.MethodPost, "/v1/bans", ban, nil)
-}
-
-func liftBan(v *visit) (next, outcome string, err error) {
-	kind, value := v.Query.Get("kind"), v.Query.Get("value")
-	return "/bans", "Lifted the ban of " + short(value) + ".", v.call(http.MethodDelete, "/v1/bans/"+segment(kind)+"/"+segment(value), nil, nil)
 }

@@ -45,8 +45,3 @@ func setQueue(v *visit) (next, outcome string, err error) {
 	name := form.Get("name")
 	return "/queues", "Saved the queue " + short(name) + ".", v.call(http.MethodPut, "/v1/queues/"+segment(name), settings, nil)
 }
-
-func removeQueue(v *visit) (next, outcome string, err error) {
-	name := v.Query.Get("name")
-	return "/queues", "Removed " + short(name) + ".", v.call(http.MethodDelete, "/v1/queues/"+segment(name), nil, nil)
-}

@@ -12,12 +12,9 @@ import (
 
 func traces(v *visit) (any, error) { return get[trace.List](v, "/v1/traces") }
 
-// tracePath is the API's path of the trace that the query names.
-func tracePath(v *visit) string { return "/v1/traces/" + segment(v.Query.Get("name")) }
-
 func oneTrace(v *visit) (any, error) {
 	const rows = 10
-	log, err := get[trace.Log](v, tracePath(v))
+	log, err := get[trace.Log](v, v.path("/v1/traces/$name"))
 	if err != nil {
 		return nil, err
 	}
@@ -55,11 +52,7 @@ func startTrace(v *visit) (next, outcome string, err error) {
 }
 
 func stopTrace(v *visit) (next, outcome string, err error) {
-	return link("/trace", v.parameters("name")...), "Stopped the trace.", v.call(http.MethodPut, tracePath(v)+"/stop", nil, nil)
-}
-
-func deleteTrace(v *visit) (next, outcome string, err error) {
-	return "/traces", "Deleted the trace.", v.call(http.MethodDelete, tracePath(v), nil, nil)
+	return link("/trace", v.parameters("name")...), "Stopped the trace.", v.call(http.MethodPut, v.path("/v1/traces/$name/stop"), nil, nil)
 }
 
 // waterfall shows the steps of a message on one time axis, grouped by node.

@@ -49,11 +49,6 @@ func addUser(v *visit) (next, outcome string, err error) {
 	return "/users", "Added the user " + short(u.Name) + ".", v.call(http.MethodPost, "/v1/users", u, nil)
 }
 
-func removeUser(v *visit) (next, outcome string, err error) {
-	name := v.Query.Get("name")
-	return "/users", "Removed the user " + short(name) + ".", v.call(http.MethodDelete, "/v1/users/"+segment(name), nil, nil)
-}
-
 // account is a row of the quotas page: the use of the shared resources by one user, operator or bridge.
 type account struct {
 	admin.Account

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,6 +146,14 @@ func nothing(*visit) (any, error) { return nil, nil }
 
 // action handles a submitted form. It returns the page to redirect to, and the confirmation to show there.
 type action func(*visit) (next, outcome string, err error)
+
+// button returns the action of a form without fields. In path and outcome, $NAME stands for that parameter of the query.
+func button(method, path, next, outcome string) action {
+	return func(v *visit) (string, string, error) {
+		shown := os.Expand(outcome, func(name string) string { return short(v.Query.Get(name)) })
+		return next, shown, v.call(method, v.path(path), nil, nil)
+	}
+}
 
 func (act action) serve(v *visit) {
 	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxForm)
