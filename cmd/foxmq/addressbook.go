@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"fmt"
 	"io/fs"
@@ -56,12 +57,9 @@ func newFromRange() *cobra.Command {
 		if err != nil {
 			return usagef("%q is not an IP address", args[0])
 		}
-		start, err := parsePort(args[1])
-		if err != nil {
-			return err
-		}
-		end, err := parsePort(args[2])
-		if err != nil {
+		start, startErr := parsePort(args[1])
+		end, endErr := parsePort(args[2])
+		if err := cmp.Or(startErr, endErr); err != nil {
 			return err
 		}
 		addrs, err := addressbook.Range(ip, start, end)

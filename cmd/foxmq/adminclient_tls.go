@@ -7,14 +7,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/tlsutil"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -27,15 +25,6 @@ var unverifiedClient = newHTTPClient(&tls.Config{InsecureSkipVerify: true})
 
 func newHTTPClient(config *tls.Config) *http.Client {
 	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: requestsAtATime, TLSClientConfig: config}}
-}
-
-// newTrustingClient returns a client that trusts the certificates in a file, and no others.
-func newTrustingClient(file string) (*http.Client, error) {
-	roots, err := tlsutil.ReadAuthorities(file)
-	if err != nil {
-		return nil, fmt.Errorf("--admin-ca-file: %w", err)
-	}
-	return newHTTPClient(&tls.Config{RootCAs: roots}), nil
 }
 
 var (

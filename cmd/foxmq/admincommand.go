@@ -1,6 +1,8 @@
 package main
 
 import (
+	"crypto/tls"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -15,6 +17,7 @@ import (
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/config"
+	"github.com/foxmq/foxmq/internal/tlsutil"
 )
 
 // adminAccess holds the token and the TLS settings for all requests of a command. The zero value has no token, and trusts the system's
@@ -81,10 +84,15 @@ func (f *accessFlags) access(cmd *cobra.Command) (a adminAccess, err error) {
 	if err := config.MergeEnv(f.flags, os.Getenv); err != nil {
 		return a, err
 	}
-	if a.token, err = config.Token(f.settings.AdminToken, f.settings.AdminTokenFile); err == nil && f.caFile != "" {
-		a.secure, err = newTrustingClient(f.caFile)
+	if a.token, err = config.Token(f.settings.AdminToken, f.settings.AdminTokenFile); err != nil || f.caFile == "" {
+		return a, err
 	}
-	return a, err
+	roots, err := tlsutil.ReadAuthorities(f.caFile)
+	if err != nil {
+		return a, fmt.Errorf("--admin-ca-file: %w", err)
+	}
+	a.secure = newHTTPClient(&tls.Config{RootCAs: roots})
+	return a, nil
 }
 
 // adminTimeout is the default of --timeout. It is long enough to receive a node's own error about a change that it could not order.

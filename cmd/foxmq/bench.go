@@ -33,10 +33,8 @@ type benchmark struct {
 	workloads []string
 	targets   []string
 	addrs     []string
-	duration  time.Duration
-	warmup    time.Duration
+	config    bench.Config
 	idle      time.Duration
-	rounds    int
 	markdown  bool
 	out, err  io.Writer
 }
@@ -61,9 +59,9 @@ func newBench() *cobra.Command {
 	flags.StringSliceVar(&b.targets, "target", nil,
 		"`name` of a broker to measure; may be repeated: one, four, mosquitto (default: all that are available)")
 	flags.StringSliceVar(&b.addrs, "addr", nil, "`host:port` of a broker that is already running, to measure instead of the targets")
-	flags.DurationVar(&b.duration, "duration", 3*time.Second, "`time` for which each run is measured")
-	flags.DurationVar(&b.warmup, "warmup", time.Second, "`time` for which each run warms up before it is measured")
-	flags.IntVar(&b.rounds, "rounds", 3, "`number` of runs of each workload with each broker")
+	flags.DurationVar(&b.config.Duration, "duration", 3*time.Second, "`time` for which each run is measured")
+	flags.DurationVar(&b.config.Warmup, "warmup", time.Second, "`time` for which each run warms up before it is measured")
+	flags.IntVar(&b.config.Rounds, "rounds", 3, "`number` of runs of each workload with each broker")
 	flags.DurationVar(&b.idle, "idle", 5*time.Second, "`time` to measure a cluster of four without clients; 0: skip this")
 	flags.BoolVar(&b.markdown, "markdown", false, "print the table as Markdown")
 	return cmd
@@ -74,30 +72,25 @@ func workloadNames() []string {
 }
 
 // run runs the benchmark and prints the report. After an error it still prints the results so far.
-func (b *benchmark) run(ctx context.Context) error {
-	if b.rounds < 1 || b.duration <= 0 || b.warmup <= 0 || b.idle < 0 {
+func (b *benchmark) run(ctx context.Context) (err error) {
+	if b.config.Rounds < 1 || b.config.Duration <= 0 || b.config.Warmup <= 0 || b.idle < 0 {
 		return usagef("rounds, duration and warmup must be more than 0")
 	}
-	workloads, err := b.chooseWorkloads()
-	if err != nil {
+	if b.config.Workloads, err = b.chooseWorkloads(); err != nil {
 		return err
 	}
-	targets, err := b.chooseTargets()
-	if err != nil {
+	if b.config.Targets, err = b.chooseTargets(); err != nil {
 		return err
 	}
 	runtime.LockOSThread() // Linux kills a child when the thread that started it ends
 	defer runtime.UnlockOSThread()
 	fmt.Fprintf(b.out, "foxmq %s, %s/%s, %d processors; %d rounds of %v\n\n",
-		buildinfo.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), b.rounds, b.duration)
-	report, err := bench.Run(ctx, bench.Config{
-		Targets: targets, Workloads: workloads,
-		Rounds: b.rounds, Warmup: b.warmup, Duration: b.duration,
-		Progress: func(line string) { fmt.Fprintln(b.err, line) },
-	})
-	four := slices.IndexFunc(targets, func(t bench.Target) bool { return t.Name == targetFour })
+		buildinfo.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), b.config.Rounds, b.config.Duration)
+	b.config.Progress = func(line string) { fmt.Fprintln(b.err, line) }
+	report, err := bench.Run(ctx, b.config)
+	four := slices.IndexFunc(b.config.Targets, func(t bench.Target) bool { return t.Name == targetFour })
 	if err == nil && four >= 0 && b.idle > 0 {
-		report.Idle, err = bench.Idle(ctx, targets[four], b.idle)
+		report.Idle, err = bench.Idle(ctx, b.config.Targets[four], b.idle, countEvents)
 	}
 	return errors.Join(err, report.Write(b.out, b.markdown))
 }

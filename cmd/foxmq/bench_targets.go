@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/client/bench"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -56,6 +57,15 @@ func (b *benchmark) clusterTarget(name string, nodes int) bench.Target {
 		return broker, waitReady(ctx, planned)
 	}
 	return groupTarget(name, start)
+}
+
+// countEvents is a bench.EventCounter. It adds up the sequence numbers of the nodes' last events.
+func countEvents(ctx context.Context, b bench.Broker) (count uint64, _ error) {
+	answers, err := askAll(ctx, container.Map(b.Admins, adminAccess{}.client), readyWithin)
+	for _, a := range answers {
+		count += a.status.Node.Own
+	}
+	return count, err
 }
 
 // planBenchNodes chooses free ports for the nodes.

@@ -99,12 +99,11 @@ func problems(r *store.Report) error {
 			errs = append(errs, fmt.Errorf("log/%s: at byte %d: %s", f.Name, f.Bytes, f.Problem))
 		}
 	}
-	for i, key := range r.Corrupt {
-		if i == shownKeys {
-			errs = append(errs, fmt.Errorf("state.db: and %d records more", len(r.Corrupt)-shownKeys))
-			break
-		}
+	for _, key := range r.Corrupt[:min(len(r.Corrupt), shownKeys)] {
 		errs = append(errs, fmt.Errorf("state.db: record %q: wrong checksum", key))
+	}
+	if more := len(r.Corrupt) - shownKeys; more > 0 {
+		errs = append(errs, fmt.Errorf("state.db: and %d records more", more))
 	}
 	return errors.Join(append(errs, r.StateError)...)
 }

@@ -82,7 +82,8 @@ func newMembersReplace() *cobra.Command {
 
 func newMembersApprove() *cobra.Command {
 	var c change
-	cmd := newMembersCommand(newCommand("approve FILE", "Approve an address book that foxmq members add, remove or replace has written"), func(cmd *cobra.Command, nodes admins, args []string) error {
+	cmd := newCommand("approve FILE", "Approve an address book that foxmq members add, remove or replace has written")
+	newMembersCommand(cmd, func(cmd *cobra.Command, nodes admins, args []string) error {
 		book, err := addressbook.Load(args[0])
 		if err != nil {
 			return err

@@ -40,12 +40,9 @@ User name, password and servers may also be in FOXMQ_USERNAME, FOXMQ_PASSWORD an
 
 // publication holds the flags of foxmq pub.
 type publication struct {
-	connection cli.Connection
-	publicationSettings
+	connection   cli.Connection
 	instructions client.Instructions
-}
 
-type publicationSettings struct {
 	Topic       string        `flag:"topic" short:"t" help:"topic to publish to; an alternative to the first argument"`
 	Message     string        `flag:"message" short:"m" help:"message to publish; an alternative to the second argument"`
 	File        string        `flag:"file" short:"f" is:"file" help:"publish the contents of this file as one message"`
@@ -69,7 +66,7 @@ func newPub() *cobra.Command {
 		Short: "Publish messages",
 		Long:  pubLong,
 	}
-	config.Bind(cmd.Flags(), &p.publicationSettings)
+	config.Bind(cmd.Flags(), p)
 	p.bindInstructions(cmd.Flags())
 	return withConnection(cmd, &p.connection, p.run)
 }

@@ -82,33 +82,30 @@ type verifySettings struct {
 func newReceiptVerify() *cobra.Command {
 	var o verifySettings
 	cmd := newCommand("verify FILE", "Verify a receipt offline and print what it proves; FILE - reads standard input")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		p, err := o.verify(cmd.InOrStdin(), args[0])
-		if err != nil {
-			return err
-		}
-		return o.print(cmd.OutOrStdout(), p)
-	}
+	cmd.RunE = o.verify
 	config.Bind(cmd.Flags(), &o)
 	return cmd
 }
 
-func (o *verifySettings) verify(stdin io.Reader, path string) (*receipt.Proven, error) {
+func (o *verifySettings) verify(cmd *cobra.Command, args []string) error {
 	book, err := addressbook.Load(o.Book)
 	if err != nil {
-		return nil, hint.On(err, fs.ErrNotExist,
+		return hint.On(err, fs.ErrNotExist,
 			"name the cluster's address book with --address-book; a node that runs alone has alone/address-book.toml in its data directory")
 	}
-	encoded, err := readReceiptInput(stdin, path)
+	encoded, err := readReceiptInput(cmd.InOrStdin(), args[0])
 	var payload []byte
 	if err == nil && o.Payload != "" {
-		payload, err = readReceiptInput(stdin, o.Payload)
+		payload, err = readReceiptInput(cmd.InOrStdin(), o.Payload)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	p, err := receipt.Verify(encoded, payload, book)
-	return p, hint.On(err, receipt.ErrDetached, "name a file with the payload by --payload")
+	if err != nil {
+		return hint.On(err, receipt.ErrDetached, "name a file with the payload by --payload")
+	}
+	return o.print(cmd.OutOrStdout(), p)
 }
 
 // readReceiptInput reads a receipt or a payload. It stops one byte past the size limit, so that oversized input fails verification.

@@ -32,10 +32,7 @@ If several processes reply on the same $share/GROUP/FILTER, each request goes to
 type replier struct {
 	connection cli.Connection
 	printer    cli.Printer
-	replierSettings
-}
 
-type replierSettings struct {
 	QoS     int    `flag:"qos" short:"q" default:"1" from:"0" to:"2" help:"quality of service"`
 	Count   int    `flag:"count" short:"C" from:"1" to:"1000000000" help:"exit after this many requests (default never)"`
 	Command string `flag:"command" help:"command whose output is the reply"`
@@ -48,15 +45,13 @@ func newReply() *cobra.Command {
 		Short: "Reply to requests",
 		Long:  replyLong,
 	}
-	config.Bind(cmd.Flags(), &r.replierSettings)
+	config.Bind(cmd.Flags(), r)
 	r.printer.Bind(cmd.Flags())
 	return withConnection(cmd, &r.connection, r.run)
 }
 
 func (r *replier) run(ctx context.Context, cmd *cobra.Command, args []string) error {
-	if err := config.Resolve(&r.replierSettings); err != nil { // -q 0 is stored as config.Off, which Resolve turns into 0
-		return err
-	}
+	r.QoS = max(r.QoS, 0) // -q 0 is stored as config.Off
 	link, err := link(cmd, &r.connection, r.QoS == 2)
 	if err != nil {
 		return err
@@ -141,10 +136,7 @@ the request's correlation data.
 type request struct {
 	connection cli.Connection
 	printer    cli.Printer
-	requestSettings
-}
 
-type requestSettings struct {
 	QoS     int           `flag:"qos" short:"q" default:"1" from:"0" to:"2" help:"quality of service"`
 	Count   int           `flag:"count" short:"C" default:"1" from:"1" to:"1000000000" help:"number of replies to wait for"`
 	Timeout time.Duration `flag:"timeout" short:"W" default:"10s" from:"1ms" to:"3650d" help:"how long to wait before exiting with code 27"`
@@ -158,15 +150,13 @@ func newRequest() *cobra.Command {
 		Short: "Publish a request and print the reply",
 		Long:  requestLong,
 	}
-	config.Bind(cmd.Flags(), &r.requestSettings)
+	config.Bind(cmd.Flags(), r)
 	r.printer.Bind(cmd.Flags())
 	return withConnection(cmd, &r.connection, r.run)
 }
 
 func (r *request) run(ctx context.Context, cmd *cobra.Command, args []string) error {
-	if err := config.Resolve(&r.requestSettings); err != nil { // -q 0 is stored as config.Off, which Resolve turns into 0
-		return err
-	}
+	r.QoS = max(r.QoS, 0) // -q 0 is stored as config.Off
 	link, err := link(cmd, &r.connection, r.QoS == 2)
 	if err != nil {
 		return err

@@ -49,7 +49,7 @@ node's estimate of how long a message takes to reach the peer.`,
 		show := func(ctx context.Context, w io.Writer) error {
 			answers, err := askAll(ctx, nodes, *timeout)
 			if *asJSON {
-				return errors.Join(writeJSON(w, answers), err)
+				return errors.Join(writeIndented(w, answers), err)
 			}
 			return errors.Join(writeTable(w, answers, *verbose), err)
 		}
@@ -61,12 +61,12 @@ node's estimate of how long a message takes to reach the peer.`,
 	return cmd
 }
 
-// answer is one node's response to GET /status.
+// answer is one node's response to GET /status. Its exported fields are the output of --json.
 type answer struct {
-	addr   string
-	body   json.RawMessage // the JSON as the node sent it
-	status status.Status   // the fields of body that this version knows
-	err    error           // why there is no answer; nil if the node answered
+	Addr   string          `json:"addr"`
+	Error  string          `json:"error,omitempty"`  // why there is no answer; empty if the node answered
+	Body   json.RawMessage `json:"status,omitempty"` // as the node sent it, including fields that this version does not know
+	status status.Status   // the fields of Body that this version knows
 }
 
 // askAll asks all nodes at once and returns their answers in the same order. The error names each node that did not answer.
@@ -76,29 +76,14 @@ func askAll(ctx context.Context, nodes admins, timeout time.Duration) ([]answer,
 	answers := make([]answer, len(nodes))
 	failures := nodes.each(func(i int, node *adminClient) error {
 		a := &answers[i]
-		a.addr = node.addr
-		if a.body, a.err = node.exchange(ctx, http.MethodGet, "/status", nil); a.err == nil {
-			a.err = json.Unmarshal(a.body, &a.status)
+		body, err := node.exchange(ctx, http.MethodGet, "/status", nil)
+		if err == nil {
+			err = json.Unmarshal(body, &a.status)
 		}
-		return node.withAddr(a.err)
+		if a.Addr, a.Body = node.addr, body; err != nil {
+			a.Error, a.Body = err.Error(), nil
+		}
+		return node.withAddr(err)
 	})
 	return answers, errors.Join(failures...)
-}
-
-// writeJSON prints each node's status unchanged, including fields that this version does not know.
-func writeJSON(w io.Writer, answers []answer) error {
-	type entry struct {
-		Addr   string          `json:"addr"`
-		Error  string          `json:"error,omitempty"`
-		Status json.RawMessage `json:"status,omitempty"`
-	}
-	all := make([]entry, len(answers))
-	for i, a := range answers {
-		if all[i].Addr = a.addr; a.err != nil {
-			all[i].Error = a.err.Error()
-		} else {
-			all[i].Status = a.body
-		}
-	}
-	return writeIndented(w, all)
 }

@@ -21,7 +21,7 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 	indexes := map[int]uint64{} // their stream indexes, by member number
 	var highest uint64
 	for _, a := range answers {
-		if a.err == nil {
+		if a.Error == "" {
 			nodes = append(nodes, &a.status)
 			indexes[a.status.Member] = a.status.Node.Index
 			highest = max(highest, a.status.Node.Index)
@@ -132,7 +132,7 @@ func unasked(answers []answer) map[int]seenMember {
 				all[p.Member] = m
 			}
 		}
-		if a.err == nil {
+		if a.Error == "" {
 			delete(all, a.status.Member)
 		}
 	}

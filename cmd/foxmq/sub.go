@@ -38,10 +38,6 @@ type subscription struct {
 	rate        bool
 	from        string
 
-	subscriptionSettings
-}
-
-type subscriptionSettings struct {
 	QoS          int           `flag:"qos" short:"q" from:"0" to:"2" help:"highest QoS at which to receive messages"`
 	Count        int           `flag:"count" short:"C" from:"1" to:"1000000000" help:"exit after this many messages (default never)"`
 	Timeout      time.Duration `flag:"timeout" short:"W" from:"0" to:"3650d" help:"exit with code 27 after this time"`
@@ -62,7 +58,7 @@ func newSub() *cobra.Command {
 	flags.StringArrayVarP(&s.topics, "topic", "t", nil, "topic `filter` to subscribe to; an alternative to the arguments")
 	flags.StringArrayVarP(&s.exclude, "filter-out", "T", nil, "`filter` for topics whose messages are not printed")
 	flags.StringArrayVarP(&s.unsubscribe, "unsubscribe", "U", nil, "`filter` to unsubscribe from")
-	config.Bind(flags, &s.subscriptionSettings)
+	config.Bind(flags, s)
 	s.printer.Bind(flags)
 	flags.BoolVar(&s.printer.Order, "order", false, "print each message's position and time in the cluster's order")
 	flags.BoolVar(&s.printer.Sender, "sender", false, senderHelp)
@@ -93,13 +89,11 @@ func (s *subscription) run(ctx context.Context, cmd *cobra.Command, args []strin
 	ctx, cancel := withTimeout(ctx, s.Timeout, "timed out after")
 	defer cancel()
 	subscriber := client.NewSubscriber(link, feed)
+	defer subscriber.Close()
 	if s.rate {
-		err = showRates(cmd.ErrOrStderr(), func(r *rates) error { return s.receive(ctx, cmd, subscriber, r) })
-	} else {
-		err = s.receive(ctx, cmd, subscriber, nil)
+		return showRates(cmd.ErrOrStderr(), func(r *rates) error { return s.receive(ctx, cmd, subscriber, r) })
 	}
-	subscriber.Close()
-	return err
+	return s.receive(ctx, cmd, subscriber, nil)
 }
 
 // feed returns the subscription that the flags and arguments describe.

@@ -47,7 +47,10 @@ func newTrace() *cobra.Command {
 		if err != nil {
 			return &usageError{err}
 		}
-		t := tracing{cmd: cmd, node: node, spec: spec, json: o.JSON, seen: map[string]int{}, printed: map[string]int{}, silent: map[int]bool{}}
+		t := tracing{cmd: cmd, node: node, spec: spec, print: printSteps, seen: map[string]int{}, printed: map[string]int{}, silent: map[int]bool{}}
+		if o.JSON {
+			t.print = func(w io.Writer, m *trace.Message) error { return json.NewEncoder(w).Encode(m) }
+		}
 		return t.run()
 	})
 	config.Bind(cmd.Flags(), &o)
@@ -71,10 +74,10 @@ func (o *traceOptions) spec(kind, value string) (*trace.Spec, error) {
 
 // tracing holds the state of one run of foxmq trace.
 type tracing struct {
-	cmd  *cobra.Command
-	node *adminClient
-	spec *trace.Spec
-	json bool
+	cmd   *cobra.Command
+	node  *adminClient
+	spec  *trace.Spec
+	print func(io.Writer, *trace.Message) error
 
 	seen, printed map[string]int // by message ID: how many steps were seen and printed
 	silent        map[int]bool   // the nodes for which a warning about missing steps was already printed
@@ -114,17 +117,10 @@ func (t *tracing) show(ctx context.Context, last bool) (done bool, err error) {
 		case steps > t.seen[m.ID] && !last:
 			t.seen[m.ID], done = steps, false
 		case steps > t.printed[m.ID] && err == nil:
-			t.printed[m.ID], err = steps, t.print(&m)
+			t.printed[m.ID], err = steps, t.print(t.cmd.OutOrStdout(), &m)
 		}
 	}
 	return done, err
-}
-
-func (t *tracing) print(m *trace.Message) error {
-	if t.json {
-		return json.NewEncoder(t.cmd.OutOrStdout()).Encode(m)
-	}
-	return printSteps(t.cmd.OutOrStdout(), m)
 }
 
 // printSteps prints a message's steps as a table, followed by the time spent in each phase.

@@ -102,7 +102,6 @@ func (e *ForeignError) Error() string { return fmt.Sprintf("the answer is not MQ
 // Client is one connection. Fields are constant after Connect, unless their comment names a mutex or an owner.
 type Client struct {
 	options  Options
-	version  mqtt.Version
 	conn     net.Conn
 	connack  *mqtt.Connack
 	results  *results // set only for an in-process connection, which reports the result of each publish directly, without packets
@@ -158,7 +157,6 @@ func Connect(ctx context.Context, conn net.Conn, o Options) (*Client, error) {
 	}
 	c := &Client{
 		options:  o,
-		version:  o.Version,
 		conn:     conn,
 		done:     make(chan struct{}),
 		inflight: map[uint16]*pending{},
@@ -210,7 +208,7 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	defer stop()
 	o := &c.options
 	p := &mqtt.Connect{
-		Version: c.version, CleanStart: !o.Resume, KeepAlive: o.KeepAlive, ClientID: o.ClientID, Will: o.Will,
+		Version: c.options.Version, CleanStart: !o.Resume, KeepAlive: o.KeepAlive, ClientID: o.ClientID, Will: o.Will,
 		HasUsername: o.Username != "", Username: o.Username, HasPassword: o.Username != "", Password: []byte(o.Password),
 		SessionExpiry: o.SessionExpiry, ReceiveMaximum: cmp.Or(o.ReceiveMaximum, math.MaxUint16),
 	}
@@ -220,14 +218,14 @@ func (c *Client) connect(ctx context.Context, r *bufio.Reader) error {
 	if o.Positions {
 		p.UserProperties = p.UserProperties.Add("foxmq-order", "1")
 	}
-	if _, err := c.conn.Write(p.Append(nil, c.version)); err != nil {
+	if _, err := c.conn.Write(p.Append(nil, c.options.Version)); err != nil {
 		return err
 	}
 	if first, err := r.Peek(1); err == nil && mqtt.Type(first[0]>>4) != mqtt.TypeConnack {
 		answer, _ := r.Peek(r.Buffered())
 		return &ForeignError{Answer: bytes.Clone(answer)}
 	}
-	in := mqtt.NewReader(r, c.version, math.MaxInt).Lenient()
+	in := mqtt.NewReader(r, c.options.Version, math.MaxInt).Lenient()
 	answer, err := in.Next()
 	if err != nil {
 		return err
@@ -245,7 +243,7 @@ func (c *Client) Connack() *mqtt.Connack { return c.connack }
 
 // Disconnect sends DISCONNECT, so that the will is not published, and closes the connection.
 func (c *Client) Disconnect() {
-	c.out.append(context.Background(), func(b []byte) []byte { return c.options.Goodbye.Append(b, c.version) })
+	c.out.append(context.Background(), func(b []byte) []byte { return c.options.Goodbye.Append(b, c.options.Version) })
 	c.out.finish()
 	select {
 	case <-c.out.finished:

@@ -49,7 +49,7 @@ func (c *Client) Send(p *mqtt.Publish, done func(error)) error {
 // has ended. If no result ever comes, Abandon calls the callback. For a direct message ($to/<client id>) whose recipient does not exist,
 // the callback gets errNoRecipient and the position.
 func (c *Client) Submit(ctx context.Context, p *mqtt.Publish, done func(Position, error)) error {
-	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.version) > int(most) {
+	if most := c.connack.MaximumPacketSize; most > 0 && p.Size(c.options.Version) > int(most) {
 		return &RefusedError{Packet: mqtt.TypePublish, Code: mqtt.PacketTooLarge} // the server would close the connection
 	}
 	if p.QoS > 0 {
@@ -73,9 +73,9 @@ func (c *Client) submit(ctx context.Context, p *mqtt.Publish, held bool, done fu
 			return b
 		}
 		if held {
-			return (&mqtt.Pubrel{PacketID: id}).Append(b, c.version)
+			return (&mqtt.Pubrel{PacketID: id}).Append(b, c.options.Version)
 		}
-		return p.Append(b, c.version)
+		return p.Append(b, c.options.Version)
 	})
 	if !entered {
 		if qos > 0 {
@@ -99,16 +99,15 @@ func (c *Client) enter(p *mqtt.Publish, held bool, done func(Position, error)) b
 	if c.err != nil {
 		return false
 	}
-	if c.results != nil {
+	if c.results != nil || p.QoS > 0 {
 		c.waiting++
+	}
+	if c.results != nil {
 		c.results.push(done)
 		done = nil
 	}
 	if p.QoS == 0 {
 		return true
-	}
-	if c.results == nil {
-		c.waiting++
 	}
 	c.inflight[p.PacketID] = &pending{qos: p.QoS, held: held}
 	if done != nil {

@@ -14,7 +14,7 @@ import (
 
 // read handles the server's packets until the connection ends, and returns the reason for the end.
 func (c *Client) read(r *bufio.Reader) error {
-	in := mqtt.NewReader(r, c.version, math.MaxInt).Lenient()
+	in := mqtt.NewReader(r, c.options.Version, math.MaxInt).Lenient()
 	for {
 		p, err := in.Next()
 		if err != nil {
@@ -104,7 +104,7 @@ func (c *Client) Ack(packetID uint16, qos byte) {
 
 // answer sends a small packet without waiting. It does nothing if the connection has ended.
 func (c *Client) answer(p mqtt.Packet) {
-	c.out.appendNow(func(b []byte) []byte { return p.Append(b, c.version) })
+	c.out.appendNow(func(b []byte) []byte { return p.Append(b, c.options.Version) })
 }
 
 // errSilent ends a connection on which the server has sent nothing for too long.

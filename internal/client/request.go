@@ -72,7 +72,7 @@ func (c *Client) request(ctx context.Context, id uint16, p mqtt.Packet) (mqtt.Pa
 	}
 	c.inflight[id] = &pending{done: func(p mqtt.Packet, err error) { results <- result{p, err} }}
 	c.mu.Unlock()
-	if !c.out.append(ctx, func(b []byte) []byte { return p.Append(b, c.version) }) && ctx.Err() == nil {
+	if !c.out.append(ctx, func(b []byte) []byte { return p.Append(b, c.options.Version) }) && ctx.Err() == nil {
 		return nil, ErrClosed
 	}
 	select {

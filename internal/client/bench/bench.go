@@ -23,7 +23,7 @@ import (
 // Broker is a running broker or cluster.
 type Broker struct {
 	Addrs  []string // MQTT listeners of its nodes, at least one
-	Admins []string // host:port of their admin listeners; used by Idle
+	Admins []string // host:port of their admin listeners; for an EventCounter
 	PIDs   []int    // the ids of its processes; empty if they are unknown
 }
 

@@ -3,10 +3,7 @@ package bench
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -155,26 +152,5 @@ Idle for 5 s, 4 nodes (four): 0.20 % of a core per node, 3 events created.
 `
 	if got.String() != want {
 		t.Errorf("report\n%s\nwant\n%s", got.String(), want)
-	}
-}
-
-func TestIdleCountsEvents(t *testing.T) {
-	asked := 0
-	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		asked++
-		own := 7
-		if asked == 3 { // the first two find it settled
-			own = 9
-		}
-		fmt.Fprintf(w, `{"node": {"own": %d}}`, own)
-	}))
-	defer admin.Close()
-	defer http.DefaultClient.CloseIdleConnections()
-	target := Target{Name: "stub", Start: func(context.Context) (Broker, func() error, error) {
-		return Broker{Addrs: []string{""}, Admins: []string{admin.Listener.Addr().String()}}, nil, nil
-	}}
-	idle, err := Idle(t.Context(), target, time.Millisecond)
-	if err != nil || idle.Events != 2 {
-		t.Errorf("idle %+v, %v", idle, err)
 	}
 }

@@ -55,8 +55,9 @@ func (p *publisher) publish() {
 	acknowledged := p.acknowledged // allocate the method value once, not for each message
 	start := time.Now()
 	for seq := uint64(0); (w.Burst == 0 || seq < uint64(w.Burst)) && p.gate.enter(seq, p.run.stop); seq++ {
-		if w.Rate > 0 {
-			p.keepPace(start, seq)
+		if w.Rate > 0 { // a publisher that is behind schedule does not wait, so that it keeps the average rate
+			due := time.Duration(float64(seq) * float64(w.Publishers) / float64(w.Rate) * float64(time.Second))
+			time.Sleep(due - time.Since(start))
 		}
 		header{publisher: p.index, seq: seq, sent: p.run.now()}.put(packet.Payload)
 		p.sent.Store(seq + 1)
@@ -64,13 +65,6 @@ func (p *publisher) publish() {
 			return // the client's OnClose callback reports a lost connection to the run
 		}
 	}
-}
-
-// keepPace waits until message number seq is due. A publisher that is behind schedule does not wait, so that it keeps the average rate.
-func (p *publisher) keepPace(start time.Time, seq uint64) {
-	w := p.run.workload
-	due := time.Duration(float64(seq) * float64(w.Publishers) / float64(w.Rate) * float64(time.Second))
-	time.Sleep(due - time.Since(start))
 }
 
 // acknowledged receives the result of each publish. It ignores ErrClosed, since Options.OnClose reports a lost connection.

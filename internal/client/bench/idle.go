@@ -3,10 +3,7 @@ package bench
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -34,17 +31,20 @@ func (i *Idleness) String() string {
 		i.Elapsed.Seconds(), i.Nodes, i.Target, share, i.Events)
 }
 
+// EventCounter returns how many consensus events a broker's nodes have created so far.
+type EventCounter func(context.Context, Broker) (uint64, error)
+
 // Idle starts a target, waits until it is idle, and measures its processor time and consensus events for the duration d.
-func Idle(ctx context.Context, t Target, d time.Duration) (*Idleness, error) {
-	idle, err := withTarget(ctx, t, func(b Broker) (*Idleness, error) { return watchIdle(ctx, t.Name, b, d) })
+func Idle(ctx context.Context, t Target, d time.Duration, countEvents EventCounter) (*Idleness, error) {
+	idle, err := withTarget(ctx, t, func(b Broker) (*Idleness, error) { return watchIdle(ctx, t.Name, b, d, countEvents) })
 	if err != nil {
 		return nil, fmt.Errorf("measure %s idle: %w", t.Name, err)
 	}
 	return idle, nil
 }
 
-func watchIdle(ctx context.Context, name string, b Broker, d time.Duration) (*Idleness, error) {
-	before, err := awaitIdle(ctx, b.Admins)
+func watchIdle(ctx context.Context, name string, b Broker, d time.Duration, countEvents EventCounter) (*Idleness, error) {
+	before, err := awaitIdle(ctx, b, countEvents)
 	if err != nil {
 		return nil, err
 	}
@@ -53,61 +53,21 @@ func watchIdle(ctx context.Context, name string, b Broker, d time.Duration) (*Id
 		return nil, ctx.Err()
 	}
 	idle := &Idleness{Target: name, Nodes: len(b.Addrs), Elapsed: time.Since(start), CPU: CPUTime(b.PIDs...) - cpu}
-	after, err := countEvents(ctx, b.Admins)
+	after, err := countEvents(ctx, b)
 	idle.Events = after - before
 	return idle, err
 }
 
 // awaitIdle waits until the nodes create no more events, and returns how many they have created so far. If the cluster
 // never becomes idle, it returns after idleTimeout without an error, so that the result shows the activity.
-func awaitIdle(ctx context.Context, admins []string) (uint64, error) {
+func awaitIdle(ctx context.Context, b Broker, countEvents EventCounter) (uint64, error) {
 	start := time.Now()
-	count, err := countEvents(ctx, admins)
+	count, err := countEvents(ctx, b)
 	for err == nil && time.Since(start) <= idleTimeout && pace.Sleep(ctx, idleAfter) {
 		before := count
-		if count, err = countEvents(ctx, admins); count == before {
+		if count, err = countEvents(ctx, b); count == before {
 			break
 		}
 	}
 	return count, cmp.Or(err, ctx.Err())
-}
-
-// countEvents returns how many events the nodes have created: the sum of their last sequence numbers.
-func countEvents(ctx context.Context, admins []string) (count uint64, _ error) {
-	if len(admins) == 0 {
-		return 0, errors.New("no admin listener to ask")
-	}
-	for _, addr := range admins {
-		last, err := lastEvent(ctx, addr)
-		if err != nil {
-			return 0, fmt.Errorf("ask %s for its status: %w", addr, err)
-		}
-		count += last
-	}
-	return count, nil
-}
-
-// direct is an HTTP client that ignores HTTP_PROXY.
-var direct = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-
-func lastEvent(ctx context.Context, admin string) (uint64, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/status", nil)
-	if err != nil {
-		return 0, err
-	}
-	resp, err := direct.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return 0, errors.New(resp.Status)
-	}
-	var status struct {
-		Node struct {
-			Own uint64 `json:"own"`
-		} `json:"node"`
-	}
-	err = json.NewDecoder(resp.Body).Decode(&status)
-	return status.Node.Own, err
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Reference is the name of the target that the others are compared with.
@@ -35,12 +37,7 @@ func (r *Report) add(w Workload, target string, round int, result Result) {
 }
 
 func (r *Report) find(workload, target string) *row {
-	for _, row := range r.rows {
-		if row.workload.Name == workload && row.target == target {
-			return row
-		}
-	}
-	return nil
+	return container.Find(r.rows, func(row *row) bool { return row.workload.Name == workload && row.target == target })
 }
 
 // Results returns the runs of a workload against a target, by round.
@@ -79,7 +76,9 @@ func (r *Report) Write(w io.Writer, markdown bool) error {
 }
 
 func (r *Report) cells(row *row) []string {
-	middle := func(f func(*Result) float64) float64 { return median(row.each(f)) }
+	middle := func(f func(*Result) float64) float64 {
+		return median(container.Map(row.results, func(r Result) float64 { return f(&r) }))
+	}
 	duration := func(f func(*Result) time.Duration) string {
 		return ShortTime(time.Duration(middle(func(r *Result) float64 { return float64(f(r)) })))
 	}
@@ -109,14 +108,6 @@ func (r *Report) ratio(row *row) string {
 		}
 	}
 	return orDash(median(ratios))
-}
-
-func (r *row) each(f func(*Result) float64) []float64 {
-	values := make([]float64, len(r.results))
-	for i := range r.results {
-		values[i] = f(&r.results[i])
-	}
-	return values
 }
 
 // remarks joins the notes of the rounds.
