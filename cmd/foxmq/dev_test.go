@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // play is what a child process of these tests does: it is a node that is ready at once and stops when it is told
@@ -40,24 +42,11 @@ func play(role string) int {
 // freePorts returns the first of n free TCP ports in a row.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()
-	for range 100 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		port := l.Addr().(*net.TCPAddr).Port
-		l.Close()
-		free := true
-		for p := port; p < port+n && free; p++ {
-			l, err := net.Listen("tcp", loopback(p))
-			free = err == nil && l.Close() == nil
-		}
-		if free {
-			return port
+	for { // FreePorts fails the test when none are left
+		if ports := kit.FreePorts(t, n, "tcp"); slices.Max(ports)-slices.Min(ports) == n-1 {
+			return slices.Min(ports)
 		}
 	}
-	t.Fatal("no free ports")
-	return 0
 }
 
 // notifying is a buffer that calls back when it holds a text for the first time.

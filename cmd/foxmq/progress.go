@@ -117,8 +117,11 @@ func watch(cmd *cobra.Command, show func(ctx context.Context, w io.Writer) error
 		if ctx.Err() != nil {
 			return nil
 		}
-		if _, err := out.Write(page.Bytes()); err != nil || !pace.Sleep(ctx, watchEvery) {
+		if _, err := out.Write(page.Bytes()); err != nil {
 			return err
+		}
+		if !pace.Sleep(ctx, watchEvery) {
+			return nil
 		}
 	}
 }

@@ -80,7 +80,8 @@ func askAll(ctx context.Context, nodes admins, timeout time.Duration) ([]answer,
 		if err == nil {
 			err = json.Unmarshal(body, &a.status)
 		}
-		if a.Addr, a.Body = node.addr, body; err != nil {
+		a.Addr, a.Body = node.addr, body
+		if err != nil {
 			a.Error, a.Body = err.Error(), nil
 		}
 		return node.withAddr(err)

@@ -54,15 +54,15 @@ func (n *Network) CheckTLS(encrypted bool) error {
 	)
 }
 
-// LoadSecrets reads the certificates (see LoadTLS), and the secret of the setting with the given key.
+// LoadSecrets reads the certificates (see loadTLS), and the secret of the setting with the given key.
 func (n *Network) LoadSecrets(dir string, encrypted bool, secret *Secret, key string) (*tls.Config, string, error) {
-	encryption, tlsErr := n.LoadTLS(dir, encrypted)
+	encryption, tlsErr := n.loadTLS(dir, encrypted)
 	text, err := secret.Read(dir, key)
 	return encryption, text, cmp.Or(tlsErr, err)
 }
 
-// LoadTLS reads the certificates. It returns nil for a connection that is not encrypted.
-func (n *Network) LoadTLS(dir string, encrypted bool) (*tls.Config, error) {
+// loadTLS reads the certificates. It returns nil for a connection that is not encrypted.
+func (n *Network) loadTLS(dir string, encrypted bool) (*tls.Config, error) {
 	if !encrypted {
 		return nil, nil
 	}

@@ -18,16 +18,16 @@ import (
 
 // Duration is a time such as "5s". Zero stands for the default. It is a struct so that a bare number does not count as
 // nanoseconds.
-type Duration struct{ time.Duration }
+type Duration struct{ duration time.Duration }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (d *Duration) UnmarshalText(text []byte) (err error) {
-	d.Duration, err = config.ParseTime(string(text), 0, 24*time.Hour)
+	d.duration, err = config.ParseTime(string(text), 0, 24*time.Hour)
 	return err
 }
 
 // Or returns the duration, or the default if it is zero.
-func (d Duration) Or(fallback time.Duration) time.Duration { return cmp.Or(d.Duration, fallback) }
+func (d Duration) Or(fallback time.Duration) time.Duration { return cmp.Or(d.duration, fallback) }
 
 // Secret says where each node finds a secret.
 //

@@ -45,7 +45,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		connector.Want(s.Database >= 0, "database: want a number from 0"),
 		connector.Want(s.MaxLength >= 0, "max-length: want a number from 0"),
 		connector.Want(s.mode() == "streams" || s.MaxLength == 0 && s.Since.IsZero(), `max-length, since: only with mode = "streams"`),
-		connector.Want(s.mode() == "requests" || s.RequestTTL.Duration == 0, `request-ttl: only with mode = "requests"`),
+		connector.Want(s.mode() == "requests" || s.RequestTTL.Or(0) == 0, `request-ttl: only with mode = "requests"`),
 		connector.Want(s.mode() != "requests" || len(b.In) == 0, "in: responses go to the response topic of their request; remove it"),
 		connector.Want(s.Username == "" || s.Password != nil, "username: needs a password"),
 		s.Password.Check("password"),

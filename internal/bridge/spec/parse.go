@@ -148,16 +148,19 @@ func (p *Plan) checkConnector() (err error) {
 }
 
 func (p *Plan) checkEvents() error {
-	unknown := func(e string) bool { return e != connector.Connected && e != connector.Disconnected }
-	written := p.EventsTo
-	p.EventsTo = cmp.Or(written, defaultEventsTo)
-	invalid := kafka.CheckTopic(p.EventsTo)
-	return cmp.Or(
-		connector.Want(!slices.ContainsFunc(p.Events, unknown), "events: want %q or %q", connector.Connected, connector.Disconnected),
-		connector.Want(len(p.Events) == 0 || p.Traits.Events, "events: this kind of bridge takes no client events"),
-		connector.Want(written == "" || p.Kafka != nil || p.Redis != nil, "events-to: only for Kafka and Redis"),
-		connector.Want(p.Kafka == nil || invalid == nil, "events-to: %w", invalid),
-	)
+	switch {
+	case slices.ContainsFunc(p.Events, func(e string) bool { return e != connector.Connected && e != connector.Disconnected }):
+		return fmt.Errorf("events: want %q or %q", connector.Connected, connector.Disconnected)
+	case len(p.Events) > 0 && !p.Traits.Events:
+		return errors.New("events: this kind of bridge takes no client events")
+	case p.EventsTo != "" && p.Kafka == nil && p.Redis == nil:
+		return errors.New("events-to: only for Kafka and Redis")
+	}
+	p.EventsTo = cmp.Or(p.EventsTo, defaultEventsTo)
+	if err := kafka.CheckTopic(p.EventsTo); err != nil && p.Kafka != nil {
+		return fmt.Errorf("events-to: %w", err)
+	}
+	return nil
 }
 
 func (p *Plan) checkOut() error {
@@ -219,13 +222,18 @@ func (in *In) filter() string {
 }
 
 func (m *Mapping) check(filter string, fields ...string) (err error) {
-	m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields)
-	return cmp.Or(
-		connector.Want(m.QoS == nil || *m.QoS >= 0 && *m.QoS <= 2, "qos: want 0, 1 or 2"),
-		connector.Want(m.MaxQoS == nil || *m.MaxQoS >= 0 && *m.MaxQoS <= 2 && m.QoS == nil, "max-qos: want 0, 1 or 2, and no qos in the same rule"),
-		connector.Want(m.Retain == nil || !*m.Retain, "retain: want false, which clears the flag; without the key a message keeps its own"),
-		connector.Want(err == nil, "to: %w", err),
-	)
+	switch {
+	case m.QoS != nil && (*m.QoS < 0 || *m.QoS > 2):
+		return errors.New("qos: want 0, 1 or 2")
+	case m.MaxQoS != nil && (*m.MaxQoS < 0 || *m.MaxQoS > 2 || m.QoS != nil):
+		return errors.New("max-qos: want 0, 1 or 2, and no qos in the same rule")
+	case m.Retain != nil && *m.Retain:
+		return errors.New("retain: want false, which clears the flag; without the key a message keeps its own")
+	}
+	if m.template, err = parseTemplate(cmp.Or(m.To, "{topic}"), filter, fields); err != nil {
+		return fmt.Errorf("to: %w", err)
+	}
+	return nil
 }
 
 // remedies add advice to the TOML decoder's errors for common mistakes.

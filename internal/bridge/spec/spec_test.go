@@ -54,6 +54,7 @@ func TestMistakes(t *testing.T) {
 		hook + "events = ['x']":         "events: want",
 
 		"retry-min = 9\nretry-max = 1":                      "want at most retry-max",
+		"mqtt.keep-alive = { Duration = -1 }":               "f:3:",
 		all + hook + "[[bridge]]\nname = 'b'":               "f:6: bridge \"b\": name: another",
 		all + hook + "[[bridge]]\nname = 'a/b'":             "name: want",
 		all + "webhook.url = 'x'":                           "f:4: bridge \"b\": webhook.url:",

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -46,20 +47,24 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	)
 }
 
-func (s *Settings) checkHeaders() (first error) {
+func (s *Settings) checkHeaders() error {
 	for _, name := range slices.Sorted(maps.Keys(s.Headers)) {
-		valid := httpguts.ValidHeaderFieldName(name) && httpguts.ValidHeaderFieldValue(s.Headers[name])
-		secret := slices.Contains(credentials, http.CanonicalHeaderKey(name))
-		first = cmp.Or(first,
-			connector.Want(valid, "headers: %q is not a valid header", name),
-			connector.Want(!secret, `headers: %s is a secret; write secret-headers = { %[1]s = { file = "NAME" } }`, name))
+		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(s.Headers[name]) {
+			return fmt.Errorf("headers: %q is not a valid header", name)
+		}
+		if slices.Contains(credentials, http.CanonicalHeaderKey(name)) {
+			return fmt.Errorf(`headers: %s is a secret; write secret-headers = { %[1]s = { file = "NAME" } }`, name)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.SecretHeaders)) {
-		first = cmp.Or(first,
-			connector.Want(httpguts.ValidHeaderFieldName(name), "secret-headers: %q is not a valid header", name),
-			s.SecretHeaders[name].Check("secret-headers."+name))
+		if !httpguts.ValidHeaderFieldName(name) {
+			return fmt.Errorf("secret-headers: %q is not a valid header", name)
+		}
+		if err := s.SecretHeaders[name].Check("secret-headers." + name); err != nil {
+			return err
+		}
 	}
-	return first
+	return nil
 }
 
 // Load implements connector.Settings.

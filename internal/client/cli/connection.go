@@ -179,9 +179,12 @@ func (c *Connection) options(resume bool) (client.Options, error) {
 	if s.Keep && s.ID == "" {
 		return client.Options{}, errors.New("--disable-clean-session needs the --id of the session")
 	}
-	username, nameErr := secret(c.login.Username, s.UsernameFile)
-	password, passwordErr := secret(c.login.Password, s.PasswordFile)
-	if err := cmp.Or(nameErr, passwordErr); err != nil {
+	username, err := secret(c.login.Username, s.UsernameFile)
+	if err != nil {
+		return client.Options{}, err
+	}
+	password, err := secret(c.login.Password, s.PasswordFile)
+	if err != nil {
 		return client.Options{}, err
 	}
 	o := client.Options{

@@ -37,7 +37,7 @@ func (q *Queue[T]) Push(key Key, value T, cost int64) {
 	f.enqueue()
 }
 
-// Spread places an idle client's next request one step after the last request that was spread, and likewise for its address and user.
+// Spread places an idle client's next request one step after the last request that was spread, and so those of its idle address and user.
 // Otherwise each client of a crowd would have its own head start, and the whole crowd would go before any client that was served lately.
 func (q *Queue[T]) Spread(key Key, step int64) {
 	for f := q.client(key); f.parent != nil && !f.waiting(); f = f.parent {

@@ -145,7 +145,8 @@ func SyncDir(dir string) {
 
 // Overwrite changes the content of an existing file in place, so that containers that mount it see the change, and owner, mode and
 // links stay. A reader finds the old text or the new one, perhaps followed by empty lines. During the write, a hidden file in the
-// same directory holds the new text, so that it survives a power loss. A read-only file in a writable directory is replaced.
+// same directory holds the new text, so that it survives a power loss; it stays if a failure damages the file.
+// A read-only file in a writable directory is replaced.
 func Overwrite(path string, text []byte) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrPermission) {
@@ -174,7 +175,8 @@ func Overwrite(path string, text []byte) (err error) {
 		}
 	}
 	if err := writeInPlace(f, len(old), text); err != nil { // after a failure, such as a full disk, restore the old text
-		damage = writeInPlace(f, len(text), old)
+		size, _ := f.Seek(0, io.SeekEnd) // padding beyond it would need the room that is lacking
+		damage = writeInPlace(f, int(size), old)
 		return errors.Join(err, damage)
 	}
 	return nil
