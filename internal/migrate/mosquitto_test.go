@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// translate returns the text of all files. test/migrate compares their effect with a real Mosquitto.
+// translate returns the text of all differences and files. test/migrate compares their effect with a real Mosquitto.
 func translate(t *testing.T, text string) (written string, err error) {
 	path := filepath.Join(t.TempDir(), "m.conf")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	all, err := Mosquitto(path, "out", func(string) {})
+	all, err := Mosquitto(path, "out", func(line string) { written += line + "\n" })
 	for _, f := range all {
 		written += string(f.Data)
 	}
@@ -24,19 +24,43 @@ const bridge = "connection b\naddress example.org\ntopic a\n"
 
 func TestWhatCannotBeEnforcedStopsTheImport(t *testing.T) {
 	for _, line := range []string{
-		"plugin auth.so", "auth_opt_password hunter2", "acl_fiel acl", "mount_point a/", "psk_hint h", "bind_interface lo", "max_qos 1",
-		"require_certificate true", "use_username_as_clientid 1", "retain_available false", "tls_version tlsv1.3", "allow_anonymous False",
+		"plugin auth.so", "auth_opt_password hunter2", "acl_fiel acl", "mount_point a/", "psk_hint h", "bind_interface lo",
+		"require_certificate true", "use_username_as_clientid 1", "allow_anonymous False",
 		"password_file", "max_connections many", "include_dir missing", "bridge_psk hunter2", "bridge_capath own", "bridge_cafile missing",
-		"port 1884", "start_type manual", "topic a sideways", "topic {client}",
+		"start_type manual", "topic a sideways", "topic {client}",
 	} {
 		_, err := translate(t, "listener 1883\n"+bridge+line)
 		if err == nil || !strings.Contains(err.Error(), "m.conf:5:") || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
-	for _, text := range []string{"listener 0 socket", "certfile c\nlistener 8883", "connection b\ntopic a", bridge + "topic $SYS/#", bridge + bridge} {
+	for _, text := range []string{"listener 0 socket", "certfile c\nlistener 8883", "connection b\ntopic a", "listener 1\nport 2\ncertfile c", bridge + bridge} {
 		if _, err := translate(t, text); err == nil {
 			t.Errorf("%q is accepted", text)
+		}
+	}
+}
+
+func TestDifferencesAreTold(t *testing.T) {
+	for _, c := range []struct{ text, want, not string }{
+		{"password_file p", "only this machine can connect", "no counterpart"},
+		{"per_listener_settings true\nallow_anonymous true\nlistener 1", "follows no listener", "login = true"},
+		{"listener 1\nmax_qos 1", "max_qos: no counterpart", "left out"},
+		{"retain_available false", "retain_available: no counterpart", "left out"},
+		{"listener 1\ntls_version tlsv1.3", "tls_version: no counterpart", "left out"},
+		{"listener 1\ncertfile cert.pem\ncafile chain.pem", "append them to certfile", "fullchain"},
+		{bridge + "start_type lazy\nbridge_bind_address ::1\nnotifications false", "start_type: no counterpart", "notifications:"},
+		{bridge + "topic $SYS/#", `:4: topic: the direction "out" is left out`, "'$SYS"},
+		{bridge + "topic $aws/# both", "filter = '$aws/#'", "from ="},
+		{bridge + "topic b in\ntopic b both", "an earlier rule has it", `"out" is left out`},
+		{bridge + "try_private false\ntopic # both", "would come back", "from ="},
+		{bridge + "try_private false\ntopic # both\nbridge_protocol_version mqttv50", "from = '#'", "left out"},
+		{"connection b\naddress example.org\ntopic $SYS/# in", `"in" is left out`, "[[bridge]]"},
+		{bridge + "bridge_outgoing_retain false", "bridge_outgoing_retain: no counterpart", "left out"},
+		{bridge + "bridge_tls_use_os_certs true", "mqtts://", "no counterpart"},
+	} {
+		if got, err := translate(t, c.text); err != nil || !strings.Contains(got, c.want) || strings.Contains(got, c.not) {
+			t.Errorf("%q: want %q without %q: %v\n%s", c.text, c.want, c.not, err, got)
 		}
 	}
 }

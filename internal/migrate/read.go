@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -30,31 +29,18 @@ func (s *section) take(names ...string) (last option) {
 	return last
 }
 
-// anyOf matches a whole text against any of the expressions in a list that is separated by white space.
-func anyOf(list string) func(string) bool {
-	return regexp.MustCompile("^(" + strings.Join(strings.Fields(list), "|") + ")$").MatchString
-}
-
-var (
-	ofLogin    = anyOf(`allow_anonymous password_file acl_file`)
-	ofListener = anyOf(`port bind_address protocol socket_domain bind_interface mount_point (ca|cert|key|crl)file capath tls_.* psk_hint
-		require_certificate use_.* max(imum)?_qos listener_allow_anonymous`)
-	ofBridge = anyOf(`address(es)? topic bridge_.* (remote_)?(clientid|username|password) keepalive_interval start_type try_private`)
-	isText   = anyOf(`.*(file|path|_dir) (remote_)?(clientid|username|password) clientid_prefixes`) // # begins no comment in these
-	isSwitch = anyOf(`.*allow_.* per_listener_settings require_certificate use_.* try_private retain_available bridge_outgoing_retain`)
-	switches = map[string]string{"true": "true", "1": "true", "false": "false", "0": "false"}
-)
-
 // read sorts a file's options into sections. As in Mosquitto, each file begins at the default listener, and includes do not nest.
 func (t *translation) read(path string, included bool) error {
 	text, err := files.ReadText(path)
 	listener, bridge := &t.unnamed, &t.global
+	ambiguous := false // the default listener was named below another one
 	for i, line := range strings.Split(string(text), "\n") {
 		words := strings.Fields(line)
 		if err != nil || len(words) == 0 || words[0][0] == '#' {
 			continue
 		}
-		o := option{fmt.Sprintf("%s:%d: %.40s", path, i+1, words[0]), words[0], strings.TrimSpace(strings.TrimSpace(line)[len(words[0]):])}
+		o := option{label: fmt.Sprintf("%s:%d: %.40s", path, i+1, words[0]), name: words[0]}
+		o.value = strings.TrimSpace(strings.Replace(line, o.name, "", 1))
 		if isSwitch(o.name) && len(words) > 1 {
 			o.value = switches[words[1]]
 		} else if !isText(o.name) {
@@ -68,12 +54,16 @@ func (t *translation) read(path string, included bool) error {
 		case o.name == "per_listener_settings":
 			t.perListener = o.value == "true"
 		case o.name == "listener":
-			listener = &section{o}
+			listener, ambiguous = &section{o}, false
 			t.listeners = append(t.listeners, listener)
 		case o.name == "connection":
 			bridge = &section{o}
 			t.bridges = append(t.bridges, bridge)
+		case o.name == "port", o.name == "bind_address":
+			t.unnamed = append(t.unnamed, o)
+			ambiguous = listener != &t.unnamed
 		case ofListener(o.name), ofLogin(o.name) && t.perListener:
+			t.want(!ambiguous, o, "Mosquitto 2.0 and 2.1 give it to different listeners; move port and bind_address above all listeners")
 			*listener = append(*listener, o)
 		case ofBridge(o.name):
 			*bridge = append(*bridge, o)

@@ -94,6 +94,10 @@ var configurations = map[string]struct {
 		yes: []string{"HOST:P1 plant-1 a 1900"}, no: []string{"HOST:P1 office-1 a 1", "HOST:P1 plant-1 a 2001"},
 		lost: map[string]string{"HOST:P1 plant-1 a 2000": "max-packet-size = 2000 (bytes, with topic and properties)"},
 	},
+	"port last": {
+		text: "listener P2 127.0.0.1\nprotocol websockets\nport P1\nbind_address 127.0.0.1\npassword_file passwd",
+		yes:  []string{"ann:secret@HOST:P1 c a 1", "ws://ann:secret@HOST:P2 c a 1"}, no: []string{"HOST:P1 c a 1"},
+	},
 	"sockets": {
 		text: "allow_anonymous true\nlistener P1 127.0.0.1 # sensors\nlistener P2\nprotocol websockets\nlistener P3 127.0.0.1\nlistener 0 s",
 		yes:  []string{"HOST:P1 c a 1", "ws://HOST:P2 c a 1", "unix://DIR/s c a 1"},
@@ -230,6 +234,37 @@ func TestSameBridge(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestCertbotsChainIsSent(t *testing.T) {
+	s := newSite(t)
+	const issue = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -addext subjectAltName=IP:127.0.0.1 "
+	s.run(issue+"-subj /CN=root -keyout root.key -out root.pem", 0)
+	s.run(issue+"-subj /CN=chain -keyout chain.key -out chain.pem -CA root.pem -CAkey root.key", 0)
+	s.run(issue+"-subj /CN=broker -keyout privkey.pem -out cert.pem -CA chain.pem -CAkey chain.key", 0)
+	full, err := s.command("cat cert.pem chain.pem").Output()
+	kit.Must(t, err)
+	kit.Must(t, os.WriteFile(s.dir+"/fullchain.pem", full, 0o600))
+	const publish = "mosquitto_pub -h 127.0.0.1 -p P1 --cafile root.pem -q 1 -t a -n"
+	stop := s.mosquitto("m.conf", "allow_anonymous true\nlistener P1 127.0.0.1\ncertfile cert.pem\ncafile chain.pem\nkeyfile privkey.pem", "P1")
+	s.run(publish, 0)
+	stop()
+	s.run("foxmq import mosquitto m.conf", 0)
+	s.foxmq("")
+	s.run(publish, 0)
+}
+
+// The manual warns of this, and it is why the import writes a permissions.toml.
+func TestACLFileDoesNotBindUnlistedCertificates(t *testing.T) {
+	s := newSite(t)
+	trust := s.credentials()
+	s.write("m.conf", "acl_file acl\nlistener P1 127.0.0.1"+mutualTLS)
+	s.run("foxmq import mosquitto m.conf", 0)
+	kit.Must(t, os.Remove(s.dir+"/foxmq.d/permissions.toml"))
+	s.foxmq("")
+	if !s.allows("mqtts://HOST:P1 cert home/safe 1", trust) {
+		t.Error("the client is refused; update docs/reference/user-sources.md")
 	}
 }
 
