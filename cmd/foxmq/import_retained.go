@@ -44,13 +44,13 @@ func newImportRetained() *cobra.Command {
 		var readings [2]map[string]mqtt.Publish
 		for i := range readings {
 			if readings[i], err = readRetained(ctx, cmd, source, filter, *wait); err != nil {
-				return hint.With(from.Explain(err), "check the URL and the flags that begin with --from-")
+				return cmp.Or(context.Cause(ctx), hint.With(from.Explain(err), "check the URL and the flags that begin with --from-"))
 			}
 		}
 		fewest := min(len(readings[0]), len(readings[1]))
 		maps.Copy(readings[0], readings[1])
 		if err := writeRetained(ctx, cmd, target, readings[0]); err != nil || len(readings[0]) == fewest {
-			return to.Explain(err)
+			return cmp.Or(context.Cause(ctx), to.Explain(err))
 		}
 		return errors.New("two readings differ, so messages may be missing; raise the other broker's queue limit, and run this again")
 	})
@@ -103,6 +103,9 @@ func writeRetained(ctx context.Context, cmd *cobra.Command, l client.Link, found
 	l.Options.Agreement = true
 	publisher, r, kept := client.NewPublisher(l), newRates(), 0
 	defer publisher.Close()
+	const patience = 3 * time.Second
+	stalled := time.AfterFunc(patience, func() { warn(cmd.ErrOrStderr(), "waiting for FoxMQ; foxmq status tells whether it has a quorum") })
+	defer stalled.Stop()
 	err := withProgress(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("writing: %s of %d", r.line(), len(found)) }, func() (err error) {
 		for topics := range slices.Chunk(slices.Sorted(maps.Keys(found)), l.Options.Inflight) {
 			sent := make([]*client.Sent, len(topics))
@@ -114,16 +117,17 @@ func writeRetained(ctx context.Context, cmd *cobra.Command, l client.Link, found
 				if err = errs[i]; err == nil {
 					_, err = sent[i].Wait(ctx)
 				}
+				stalled.Reset(patience)
 				switch refused, _ := errors.AsType[*client.RefusedError](err); {
 				case err == nil:
 					r.add(len(found[topic].Payload))
 				case refused == nil || refused.Packet != mqtt.TypePublish:
 					return err
-				case refused.Failed != "":
+				case refused.Failed != "": // the condition "absent"
 					kept++
 				default:
 					warn(cmd.ErrOrStderr(), printable(topic)+": "+err.Error())
-					failure = errors.New("some messages were refused; remove the cause, and run this again")
+					failure = errors.New("some messages were refused; check the limits and the rights to publish and subscribe, and run this again")
 				}
 			}
 		}

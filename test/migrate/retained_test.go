@@ -1,7 +1,11 @@
 package migrate
 
 import (
+	"bufio"
 	"fmt"
+	"io"
+	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +14,36 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
+
+func TestWaitingCopyIsInterrupted(t *testing.T) {
+	for side, args := range map[string]string{"source": "127.0.0.1:P2 --server 127.0.0.1:P1", "target": "127.0.0.1:P1 --server 127.0.0.1:P2"} {
+		t.Run(side, func(t *testing.T) {
+			s := newSite(t)
+			s.mosquitto("m.conf", "listener P1 127.0.0.1\nallow_anonymous true", "P1")
+			s.run("mosquitto_pub -h 127.0.0.1 -p P1 -r -q 1 -t a -m x", 0)
+			silent, err := net.Listen("tcp", s.fill("127.0.0.1:P2"))
+			kit.Must(t, err)
+			defer silent.Close()
+			silent.(*net.TCPListener).SetDeadline(time.Now().Add(kit.Patience))
+			cmd := s.command("foxmq import retained --wait 10ms " + args)
+			stderr, err := cmd.StderrPipe()
+			kit.Must(t, err)
+			kit.Must(t, cmd.Start())
+			conn, err := silent.Accept()
+			kit.Must(t, err)
+			defer conn.Close()
+			if side == "target" {
+				if line, _ := bufio.NewReader(stderr).ReadString('\n'); !strings.Contains(line, "waiting for FoxMQ") {
+					t.Errorf("while it waits, the command says %q", line)
+				}
+			}
+			kit.Must(t, cmd.Process.Signal(os.Interrupt))
+			if said, _ := io.ReadAll(stderr); cmd.Wait() == nil || string(said) != "foxmq: error: interrupt signal received\n" {
+				t.Errorf("%v: %s", cmd.ProcessState, said)
+			}
+		})
+	}
+}
 
 func TestRetainedAreCopied(t *testing.T) {
 	s := newSite(t)
@@ -33,7 +67,7 @@ func TestRetainedAreCopied(t *testing.T) {
 	if out, _ := stranger.CombinedOutput(); !strings.Contains(string(out), s.fill("P1: connect: refused")) {
 		t.Errorf("the other broker must not get the login for FoxMQ: %s", out)
 	}
-	s.run(command+login, 1, "copied 1500 of 1502", "1 topics already", "warning: large:")
+	s.run(command+login, 1, "copied 1500 of 1502", "1 topics already", "warning: large:", "publish and subscribe")
 	s.run("mosquitto_sub -h 127.0.0.1 -p P2 -V 5 -q 2 -t rich -C 1 -W 60 -F %p,%q,%C,%E,%P", 0, "hello,1,text/plain,98", "unit:K")
 	kit.ExpectRetained(t, s.fill("127.0.0.1:P2"), "many/7", "new")
 	kit.ExpectRetained(t, s.fill("127.0.0.1:P2"), "many/1499", "old")
