@@ -89,7 +89,7 @@ func (t *translation) reportRest(s *section) {
 
 // want fails the translation unless a condition holds.
 func (t *translation) want(holds bool, o option, problem string) {
-	t.err = errors.Join(t.err, connector.Want(holds, o.label+": "+problem))
+	t.err = errors.Join(t.err, connector.Want(holds, "%s: %s", o.label, problem))
 }
 
 // addFile adds a file to the result, and returns its absolute path.

@@ -4,11 +4,13 @@ import (
 	"math"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // anyOf matches a whole text against any of the expressions in a list that is separated by white space.
 func anyOf(list string) func(string) bool {
-	return regexp.MustCompile("^(" + strings.Join(strings.Fields(list), "|") + ")$").MatchString
+	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^(" + strings.Join(strings.Fields(list), "|") + ")$") })
+	return func(text string) bool { return compiled().MatchString(text) } // compiled late, so that a node does not pay for it
 }
 
 var (
