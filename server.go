@@ -188,7 +188,7 @@ func (s *Server) Ready(ctx context.Context) error { return s.await(ctx, (*instan
 // cluster admits clients a moment before it raises its level.
 func (s *Server) awaitAgreement(ctx context.Context) error {
 	return s.await(ctx, func(i *instance) (bool, string) {
-		if i.node.Node().Level() >= level.Shares {
+		if i.node.Restored() && i.node.Node().Level() >= level.Shares { // the level is known before the users are loaded
 			return true, ""
 		}
 		return i.Ready()

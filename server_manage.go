@@ -7,16 +7,20 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
+
+var errRestarted = errors.New("foxmq: the node has restarted during the call, which may or may not have taken effect")
 
 // manage calls f once the node has its state and its machine level. The context of f also ends when the node stops or restarts.
 func (s *Server) manage(ctx context.Context, f func(context.Context, *instance) error) error {
@@ -27,13 +31,16 @@ func (s *Server) manage(ctx context.Context, f func(context.Context, *instance) 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		_, _ = s.nextInstance(ctx, i) // returns when ctx ends, too
+		_, _ = s.nextInstance(running, i) // returns when the context ends, too
 		cancel()
 	}()
-	switch err := f(ctx, i); {
+	switch err := f(running, i); {
+	case errors.Is(err, node.ErrStopped), errors.Is(err, context.Canceled) && errors.Unwrap(err) == nil: // wrapped, it may be a writer's error
+		_, stopped := s.nextInstance(ctx, i)
+		return cmp.Or(stopped, errRestarted)
 	case errors.Is(err, broker.ErrNotConnected):
 		return ErrNotConnected
 	case errors.Is(err, replicated.ErrUnknown), errors.Is(err, admin.ErrNoQueue):
@@ -110,7 +117,7 @@ func (s *Server) Stats(ctx context.Context) (Stats, error) {
 type User struct {
 	Name      string // the rules of the name * apply to users without rules
 	Password  string // only for SetUser; "" keeps the present one
-	SCRAM     bool   // only with Password: the user can also log in by SCRAM-SHA-256
+	SCRAM     bool   // the user can also log in by SCRAM-SHA-256; changes only together with Password
 	Superuser bool
 	Rules     []Rule
 }
@@ -121,7 +128,8 @@ func (s *Server) Users(ctx context.Context) (all []User, err error) {
 		for after := ""; ; after = all[len(all)-1].Name {
 			page, more := i.clusterUsers.List(after)
 			for _, u := range page {
-				all = append(all, User{Name: u.Name, Superuser: u.Superuser, Rules: container.Map(u.Rules, func(r users.Rule) Rule { return Rule(r) })})
+				rules := container.Map(u.Rules, func(r users.Rule) Rule { return Rule(r) })
+				all = append(all, User{Name: u.Name, SCRAM: strings.HasPrefix(u.Hash, passwords.SCRAMPrefix), Superuser: u.Superuser, Rules: rules})
 			}
 			if !more {
 				return nil
@@ -145,10 +153,14 @@ func (s *Server) SetUser(ctx context.Context, u User) error {
 			}
 			stored.Rules = append(stored.Rules, users.Rule(r))
 		}
-		if u.Password != "" {
-			if old, err := passwords.Parse(stored.Hash); err != nil || !old.Matches([]byte(u.Password)) {
-				stored.Password++
-			}
+		old, err := passwords.Parse(stored.Hash)
+		switch hasSCRAM := err == nil && old.SCRAM != nil; {
+		case u.Password == "" && u.SCRAM && !hasSCRAM:
+			return errors.New("foxmq: turning SCRAM on needs the user's Password")
+		case u.Password == "":
+		case err != nil || !old.Matches([]byte(u.Password)):
+			stored.Hash, stored.Password = hash([]byte(u.Password)), stored.Password+1
+		case u.SCRAM != hasSCRAM: // otherwise the hash stays: a new salt would fail the SCRAM logins that are under way
 			stored.Hash = hash([]byte(u.Password))
 		}
 		return nil
@@ -221,18 +233,23 @@ func (s *Server) Backup(ctx context.Context, to io.Writer, o BackupOptions) erro
 
 // PublishAs publishes a message in the name of a client that is connected to this node, and waits until it is ordered. The client is the
 // message's sender, and its permissions and quotas apply, but not its rate limits or Hooks.Publish. ErrNotConnected and a *ReasonError
-// mean that nothing was published. If ctx ends or the node stops first, the message may still be ordered.
+// mean that nothing was published. If ctx ends or the node stops while the message waits, the error wraps ErrUncertain.
 func (s *Server) PublishAs(ctx context.Context, clientID string, m Message) (Place, error) {
 	p, err := m.packet()
 	if in := m.instructions(); err != nil || !in.IsZero() || len(replica.WithoutInstructions(p.Forward)) != len(p.Forward) {
 		return Place{}, cmp.Or(err, errors.New("foxmq: PublishAs cannot use If, Once, Delay, At, Timer or Cancel"))
 	}
 	var at broker.Ordered
+	interrupted := false
 	err = s.manage(ctx, func(ctx context.Context, i *instance) (err error) {
 		at, err = i.broker.PublishAs(ctx, clientID, replica.Message{
 			Topic: p.Topic, Payload: p.Payload, QoS: p.QoS, Retain: p.Retain, Properties: p.Forward, HasExpiry: p.HasExpiry, Expiry: p.Expiry,
 		})
+		interrupted = errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 		return err
 	})
+	if interrupted {
+		err = fmt.Errorf("%w: %w", ErrUncertain, err)
+	}
 	return Place(at), err
 }

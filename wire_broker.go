@@ -156,8 +156,11 @@ func (i *instance) scramStep(ctx context.Context, a *broker.Attempt) (*broker.Gr
 	if x.Hash == nil && errors.Is(err, users.ErrWrong) {
 		return nil, &mqtt.Error{Code: mqtt.BadUserNameOrPassword, Detail: "the user is unknown, or its password was set without --scram"}
 	}
-	if a.Reply = signature; err != nil || i.users.Knows(x.User) {
+	if a.Reply = signature; err != nil || login.Stands() {
 		return &broker.Grant{Login: login}, err
+	}
+	if i.users.Knows(x.User) {
+		return nil, users.ErrWrong // the password has changed since the challenge
 	}
 	account, err := i.clusterUsers.Proven(x.User, x.Hash)
 	return &broker.Grant{Account: account}, err
@@ -197,7 +200,7 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 // newClusterUsers returns the store of the users that are kept in the replicated state. Changes go through the broker.
 func (i *instance) newClusterUsers() *replicated.Store {
 	return replicated.New(replicated.Config{
-		Passwords: i.users, Open: i.sources.ClusterOpen, Log: i.log.Named("users"),
+		Passwords: i.users, Open: i.sources.ClusterOpen, Level: func() uint64 { return i.node.Node().Level() }, Log: i.log.Named("users"),
 		Put: func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error) { return i.broker.Put(ctx, cmd) },
 	})
 }

@@ -33,6 +33,7 @@ var (
 // exchange is the state of a client whose CONNECT has named an authentication method. Only the reader uses it, except for renewed.
 type exchange struct {
 	method  string
+	name    string   // the user name in CONNECT, which a token may have replaced
 	attempt *Attempt // the login in progress, or nil
 	steps   int
 	renewed atomic.Pointer[standing] // replaces client.first; nil until the client has authenticated again
@@ -41,9 +42,11 @@ type exchange struct {
 // logInByMethod exchanges AUTH packets with the client until the login is decided. CONNACK carries the last reply.
 func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
 	c, a := h.client, h.client.attempt(p, "")
-	c.exchange = &exchange{method: p.AuthMethod, attempt: a}
+	c.exchange = &exchange{method: p.AuthMethod, name: p.Username, attempt: a}
 	for data := p.AuthData; ; {
+		stop := c.source.WatchHangUp(func() { c.close(0) })
 		g, err := c.authStep(data)
+		stop()
 		p.Username, p.Password = a.User, a.Password // the log names the one and hides the other
 		if !errors.Is(err, ErrContinue) {
 			if err = h.applyGrant(g, err); err == nil && proven != "" && users.Normal(proven) != users.Normal(c.user) {
@@ -52,6 +55,7 @@ func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
 			return err
 		}
 		c.broker.conns.markEvictable(c, c.since+int64(evictAfter))
+		c.source.SetIdleTimeout(c.broker.config.ConnectTimeout) // WatchHangUp has cleared the deadline
 		packet, err := c.source.Next()
 		if err != nil {
 			return err
@@ -102,7 +106,7 @@ func (c *client) callMethod(a *Attempt) (*Grant, error) {
 	case !errors.Is(err, ErrPass):
 		return g, err
 	case a.Method == methodJWT:
-		a.Password = a.Data
+		a.User, a.Password = c.exchange.name, a.Data // a new token is checked just as the first one was
 		if g, err = c.callLoginHook(hooks.Authenticate, hooks.Timeout, a); errors.Is(err, ErrPass) {
 			g, err = c.callLoginHook(config.Accounts, patience, a)
 		}
@@ -114,13 +118,27 @@ func (c *client) callMethod(a *Attempt) (*Grant, error) {
 		if g, err = c.callLoginHook(config.SCRAM, patience, a); err != nil {
 			return nil, err
 		}
-		if own, err := c.callLoginHook(hooks.Authenticate, hooks.Timeout, a); !errors.Is(err, ErrPass) {
-			g.Login.Leave()
-			return own, err
-		}
-		return g, nil
+		return c.confirmProof(g, a)
 	}
 	return nil, errAuthMethod // [MQTT-4.12.0-1]
+}
+
+// confirmProof passes a login that SCRAM has proven to Hooks.Authenticate. The hook relies on the proof, so its grant ends when the user is
+// removed or gets another password.
+func (c *client) confirmProof(proven *Grant, a *Attempt) (*Grant, error) {
+	hooks := &c.broker.config.Hooks
+	g, err := c.callLoginHook(hooks.Authenticate, hooks.Timeout, a)
+	switch {
+	case errors.Is(err, ErrPass):
+		return proven, nil
+	case err != nil:
+		proven.Login.Leave()
+		return nil, err
+	case g.Rules == nil && !g.Open && g.User == proven.User:
+		g.Account = proven.Account
+	}
+	g.Login = proven.Login
+	return g, nil
 }
 
 // onAuth handles a step of a connected client's new login. The old login applies meanwhile; a failure ends the connection [MQTT-4.12.1-2].
@@ -143,7 +161,7 @@ func (c *client) onAuth(p *mqtt.Auth) error {
 	}
 	if err != nil {
 		c.logRefusal("re-authentication refused", zap.Error(err))
-		if c.isOffence(err) { // DISCONNECT lacks most of CONNACK's codes
+		if refusal, ok := errors.AsType[*mqtt.Error](err); c.isOffence(err) || ok && refusal.Code == mqtt.Banned { // DISCONNECT lacks most of CONNACK's codes
 			c.expel(mqtt.NotAuthorized)
 		} else {
 			c.expel(mqtt.ServerBusy)

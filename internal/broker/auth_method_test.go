@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 func TestARenewalReplacesTheExpiry(t *testing.T) {
@@ -14,6 +15,8 @@ func TestARenewalReplacesTheExpiry(t *testing.T) {
 		switch string(a.Data) {
 		case "slow":
 			return nil, broker.ErrContinue
+		case "banned":
+			return nil, &mqtt.Error{Code: mqtt.Banned}
 		case "busy":
 			return nil, broker.ErrBusy
 		}
@@ -36,9 +39,50 @@ func TestARenewalReplacesTheExpiry(t *testing.T) {
 		p.send(&mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: "m", AuthData: []byte("busy")})
 		p.gets("DISCONNECT 89", "closed")
 
+		p = k.join("p", mqtt.V5, with(""))
+		p.send(&mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: "m", AuthData: []byte("banned")})
+		p.gets("DISCONNECT 87", "closed")
+
 		p = k.dial("mute", mqtt.V5)
 		p.connect(with("slow"))
 		time.Sleep(15 * time.Second)
 		p.gets("AUTH", "closed")
+	})
+}
+
+func TestSlowStepsOfALogin(t *testing.T) {
+	config := broker.Config{Hooks: broker.Hooks{Auth: func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+		switch {
+		case !pace.Sleep(ctx, 3*time.Second):
+			return nil, ctx.Err()
+		case len(a.Data) == 0:
+			return nil, broker.ErrContinue
+		}
+		return &broker.Grant{}, nil
+	}}}
+	play(t, config, func(k *kit) {
+		begin := func(name string) *peer {
+			p := k.dial(name, mqtt.V5)
+			p.connect(func(c *mqtt.Connect) { c.AuthMethod = "m" })
+			time.Sleep(4 * time.Second)
+			p.gets("AUTH")
+			return p
+		}
+		proof := &mqtt.Auth{Code: mqtt.ContinueAuthentication, AuthMethod: "m", AuthData: []byte("proof")}
+		p := begin("p")
+		p.send(proof)
+		time.Sleep(4 * time.Second)
+		p.gets("CONNACK 00")
+
+		impatient := begin("p")
+		impatient.send(proof)
+		k.settle()
+		impatient.hangUp()
+		time.Sleep(4 * time.Second)
+		p.gets() // a login that was given up does not take over the client id
+
+		mute := begin("mute")
+		time.Sleep(15 * time.Second)
+		mute.gets("closed")
 	})
 }

@@ -25,7 +25,7 @@ func (b *Broker) PublishAs(ctx context.Context, clientID string, m replica.Messa
 	}
 	code, empty := mqtt.Success, len(m.Payload) == 0
 	switch m.Direct = b.isDirect(m.Topic); {
-	case !c.checkTopicName(m.Topic, m.Retain && empty):
+	case !c.checkTopicName(m.Topic, m.Retain && empty), c.fromEMQXTopic(m.Topic) != m.Topic:
 		code = mqtt.TopicNameInvalid
 	case !c.mayPublish(m.Topic, m.QoS, m.Retain, empty):
 		code = mqtt.NotAuthorized

@@ -48,3 +48,27 @@ func TestSCRAMHashes(t *testing.T) {
 		}
 	}
 }
+
+// No proof can be right, since the server's nonce is random. NONCE in a proof stands for that nonce.
+func FuzzSCRAM(f *testing.F) {
+	for _, first := range []string{"n,,n=ann,r=a", "y,a=ann,n=ann,r=a,x=y", "n,,n==2C=3D\xff,r=", "p=tls-unique,,n=ann,r=a", "n,,m=x,n=ann,r=a", ""} {
+		f.Add(first, "c=biws,NONCE,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=")
+		f.Add(first, "c=biws,NONCE,p=")
+	}
+	all, err := parseAccounts("f", []byte(Record("ann", passwords.NewSCRAM([]byte("x")))))
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Fuzz(func(t *testing.T, first, proof string) {
+		s := &Store{auth: newAuthenticator()}
+		s.accounts.Store(all)
+		x, challenge, err := s.BeginSCRAM([]byte(first), func(string) *passwords.Hash { return nil })
+		if err == nil {
+			nonce, _, _ := strings.Cut(string(challenge), ",")
+			_, _, err = x.Finish(t.Context(), netip.Addr{}, []byte(strings.Replace(proof, "NONCE", nonce, 1)))
+		}
+		if !errors.Is(err, ErrWrong) {
+			t.Errorf("got %v", err)
+		}
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,8 +17,10 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/cluster/identity"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/node/backup"
+	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -120,7 +123,7 @@ func TestAProgramManagesItsServer(t *testing.T) {
 	kit.Must(t, s.SetQueue(ctx, "jobs", foxmq.QueueSettings{Filter: "jobs/#", MaxMessages: 1, AtLimit: "refuse"}))
 	c := byScram(t, dialTCP(t, s), "ann", "x", mqtt.Success)
 	kit.Must(t, s.SetUser(ctx, ann)) // the same password keeps the connection
-	if all, err := s.Users(ctx); err != nil || !reflect.DeepEqual(all, []foxmq.User{{Name: "ann", Rules: ann.Rules}}) {
+	if all, err := s.Users(ctx); err != nil || !reflect.DeepEqual(all, []foxmq.User{{Name: "ann", SCRAM: true, Rules: ann.Rules}}) {
 		t.Errorf("users: %+v, %v", all, err)
 	}
 
@@ -161,7 +164,7 @@ func TestAProgramManagesItsServer(t *testing.T) {
 	_, delayed := s.PublishAs(ctx, id, foxmq.Message{Topic: "jobs/2", Delay: time.Hour})
 	for i, err := range []error{
 		delayed, s.SetUser(ctx, foxmq.User{}), s.SetUser(ctx, foxmq.User{Name: "u", Rules: []foxmq.Rule{{Filter: "#"}}}),
-		s.SetQueue(ctx, "a/b", foxmq.QueueSettings{Filter: "a"}),
+		s.SetQueue(ctx, "a/b", foxmq.QueueSettings{Filter: "a"}), s.SetUser(ctx, foxmq.User{Name: "u", SCRAM: true}),
 	} {
 		if err == nil {
 			t.Errorf("bad request %d is accepted", i)
@@ -177,5 +180,85 @@ func TestAProgramManagesItsServer(t *testing.T) {
 	stop()
 	if _, err := s.Clients(ctx); !errors.Is(err, foxmq.ErrStopped) {
 		t.Errorf("after the end: %v", err)
+	}
+}
+
+func TestABackupIsRestoredAndEventsAreNotRepeated(t *testing.T) {
+	t.Parallel()
+	ctx, seen := kit.Context(t), make(chan string, 16)
+	o := foxmq.Options{Dir: t.TempDir(), Hooks: []foxmq.Hooks{{Retained: func(_ context.Context, m *foxmq.Message) { seen <- m.Topic }}}}
+	s, stop := run(t, o)
+	retain := func(topic string) {
+		id := byScram(t, dialTCP(t, s), "ann", "x", mqtt.Success).ack.Properties.AssignedClientID
+		_, err := s.PublishAs(ctx, id, foxmq.Message{Topic: topic, Payload: []byte("x"), Retain: true})
+		kit.Must(t, err)
+		expect(t, seen, topic)
+	}
+	kit.Must(t, s.SetUser(ctx, foxmq.User{Name: "ann", Password: "x", SCRAM: true, Superuser: true}))
+	var file bytes.Buffer
+	kit.Must(t, s.Backup(ctx, &file, foxmq.BackupOptions{}))
+	retain("first")
+
+	restored := t.TempDir()
+	id, err := identity.Load(&identity.Config{Dir: restored})
+	kit.Must(t, err)
+	b, err := backup.Open(&file)
+	kit.Must(t, err)
+	r, err := store.Replace(id.DataDir)
+	kit.Must(t, err)
+	_, err = b.Restore(r, id, true)
+	kit.Must(t, errors.Join(err, r.Close()))
+	for _, o.Dir = range []string{o.Dir, restored} {
+		stop()
+		s, stop = run(t, o)
+		if all, err := s.Users(ctx); err != nil || len(all) != 1 {
+			t.Fatalf("users: %v, %v", all, err)
+		}
+		retain("second")
+	}
+}
+
+func TestHooksMayCallTheServer(t *testing.T) {
+	t.Parallel()
+	var server atomic.Pointer[foxmq.Server]
+	results := make(chan string, 16)
+	call := func(ctx context.Context) {
+		s := server.Load()
+		_, listed := s.Clients(ctx)
+		_, published := s.PublishAs(ctx, "c", foxmq.Message{Topic: "t"})
+		results <- fmt.Sprint(errors.Join(listed, published, s.SetQueue(ctx, "q", foxmq.QueueSettings{Filter: "q"})))
+	}
+	s, _ := run(t, foxmq.Options{AllowAnonymousLogin: true, EMQXTopics: true, Hooks: []foxmq.Hooks{{
+		Connected: func(ctx context.Context, _ *foxmq.ClientInfo) { call(ctx) },
+		Publish:   func(ctx context.Context, _ *foxmq.ClientInfo, _ *foxmq.Message) error { call(ctx); return nil },
+		Retained:  func(ctx context.Context, _ *foxmq.Message) { call(ctx) },
+	}}})
+	server.Store(s)
+	ready(t, s)
+	enter(t, dialTCP(t, s), "c", "", "", mqtt.Success).MustSend(&mqtt.Publish{Topic: "r", Payload: []byte("x"), Retain: true})
+	expect(t, results, "<nil>", "<nil>", "<nil>")
+	if _, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "$delayed/1/t"}); err == nil {
+		t.Error("a delayed message is accepted, and will never arrive")
+	}
+}
+
+func TestManagingWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	cluster := foxmqtest.Start(t, 2)
+	s, ctx := cluster.Server(0), kit.Context(t)
+	enter(t, dialTCP(t, s), "c", "", "", mqtt.Success)
+	cluster.Stop(1)
+	removed := make(chan error, 1)
+	go func() { removed <- s.RemoveUser(ctx, "ann") }()
+	brief, cancel := context.WithTimeout(ctx, 50*time.Millisecond)
+	defer cancel()
+	if _, err := s.PublishAs(brief, "c", foxmq.Message{Topic: "t"}); !errors.Is(err, foxmq.ErrUncertain) || !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("a message that waits: %v", err)
+	}
+	_, err := s.Queues(ctx)
+	kit.Must(t, err)
+	cluster.Stop(0)
+	if err := <-removed; !errors.Is(err, foxmq.ErrStopped) {
+		t.Errorf("a change that waits while the node stops: %v", err)
 	}
 }

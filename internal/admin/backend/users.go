@@ -101,6 +101,8 @@ func userError(err error) error {
 		return admin.ErrNoUser
 	case errors.Is(err, replicated.ErrInvalid):
 		return fmt.Errorf("%w: %w", admin.ErrBadUser, err)
+	case errors.Is(err, replicated.ErrLevel):
+		return fmt.Errorf("%w: %w", admin.ErrLevel, err)
 	case errors.Is(err, replicated.ErrExists), errors.Is(err, replicated.ErrChanged), errors.Is(err, replicated.ErrFull):
 		return fmt.Errorf("%w: %w", admin.ErrUserConflict, err)
 	}

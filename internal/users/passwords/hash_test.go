@@ -163,6 +163,7 @@ func TestSpellingsOfUnicodeMatch(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
+	f.Add(NewSCRAM([]byte("x")))
 	for _, h := range foreign {
 		f.Add(h.text)
 	}

@@ -30,9 +30,10 @@ const Space = "user/"
 type Config struct {
 	Passwords Passwords
 	// Put submits a change to the cluster. It returns the outcome after Store.Changed has been called for that change.
-	Put  func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
-	Open func() bool // reports whether an action that no rule matches is allowed
-	Log  *zap.Logger
+	Put   func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
+	Open  func() bool   // reports whether an action that no rule matches is allowed
+	Level func() uint64 // returns the machine level
+	Log   *zap.Logger
 }
 
 // Passwords checks passwords. users.Store implements it.

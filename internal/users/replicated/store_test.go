@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
@@ -236,5 +237,18 @@ func TestChangesThatAreRefused(t *testing.T) {
 	}
 	if err := c.nodes[0].Change(t.Context(), "bob", func(*replicated.User) error { return nil }); !errors.Is(err, replicated.ErrUnknown) {
 		t.Errorf("an unknown user is changed: %v", err)
+	}
+}
+
+func TestSCRAMNeedsALevelThatExcludesOlderPrograms(t *testing.T) {
+	c, now := newCluster(t, false), uint64(level.Queues)
+	s := replicated.New(replicated.Config{Put: c.put, Level: func() uint64 { return now }})
+	u := &replicated.User{Hash: passwords.NewSCRAM([]byte("x"))}
+	if err := s.Add(t.Context(), "ann", u); !errors.Is(err, replicated.ErrLevel) || c.made != 0 {
+		t.Errorf("%v, with %d changes", err, c.made)
+	}
+	now = level.Shares
+	if err := s.Add(t.Context(), "ann", u); err != nil {
+		t.Error(err)
 	}
 }
