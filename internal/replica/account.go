@@ -137,10 +137,9 @@ func appendHolder(dst []byte, a *account) []byte {
 
 // holder reads the prefix that appendHolder wrote. If there is none, it returns the unknown holder.
 func (l *loader) holder() (h Holder) {
-	d := &l.decoder
-	if rest, named := bytes.CutPrefix(d.Rest, holderMark); named && l.machine.level >= level.Shares {
-		d.Rest = rest
-		h = Holder{HolderKind(d.Byte()), string(d.Block(max(maxHolderName, topic.MaxQueueName)))}
+	if rest, named := bytes.CutPrefix(l.Rest, holderMark); named && l.machine.level >= level.Shares {
+		l.Rest = rest
+		h = Holder{HolderKind(l.Byte()), string(l.Block(max(maxHolderName, topic.MaxQueueName)))}
 		l.check(h.Kind >= UserHolder && h.Kind <= BridgeHolder, "unknown kind of holder")
 	}
 	return h

@@ -98,8 +98,8 @@ func (q *quota) appendKey(dst []byte) []byte { return append(append(dst, recordQ
 func (q *quota) appendValue(dst []byte) []byte { return appendQuota(dst, q.user, &q.limits, NoQuota) }
 
 func (l *loader) quota() record {
-	c, m := l.decoder.setQuota(), l.machine
-	if l.decoder.Err != nil || !l.check(c.apply(m, nil) == Applied, "too many quotas") {
+	c, m := l.setQuota(), l.machine
+	if l.Err != nil || !l.check(c.apply(m, nil) == Applied, "too many quotas") {
 		return nil
 	}
 	a := m.accounts.byHolder[Holder{UserHolder, c.User}]

@@ -79,13 +79,12 @@ func parsePrefix(s string) (netip.Prefix, error) {
 
 // CheckBanReason returns an error if the text is too long, is not valid UTF-8 or contains control characters.
 func CheckBanReason(reason string) error {
-	if len(reason) > MaxBanReason {
+	switch {
+	case len(reason) > MaxBanReason:
 		return fmt.Errorf("%w: %d bytes are more than %d", ErrBanReason, len(reason), MaxBanReason)
-	}
-	if !utf8.ValidString(reason) {
+	case !utf8.ValidString(reason):
 		return fmt.Errorf("%w: not UTF-8", ErrBanReason)
-	}
-	if strings.ContainsFunc(reason, unicode.IsControl) {
+	case strings.ContainsFunc(reason, unicode.IsControl):
 		return fmt.Errorf("%w: it contains a control character", ErrBanReason)
 	}
 	return nil
@@ -121,10 +120,7 @@ func (b *ban) ends() bool { return b.Until != math.MaxInt64 }
 
 // Before implements container.Item.
 func (b *ban) Before(other *ban) bool {
-	if b.Until != other.Until {
-		return b.Until < other.Until
-	}
-	return b.Index < other.Index
+	return b.Until < other.Until || b.Until == other.Until && b.Index < other.Index
 }
 
 // put adds a ban, replacing an older one of the same target, and returns it.

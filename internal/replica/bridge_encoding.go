@@ -82,9 +82,8 @@ func (d *decoder) bridgeCommand(kind byte) Command {
 func (d *decoder) setBridges() *SetBridges {
 	c := &SetBridges{}
 	for i := range d.count(MaxBridges) {
-		if c.Specs = append(c.Specs, d.bridgeSpec()); i > 0 && c.Specs[i].Name <= c.Specs[i-1].Name {
-			d.Fail("bridges out of order")
-		}
+		c.Specs = append(c.Specs, d.bridgeSpec())
+		d.check(i == 0 || c.Specs[i-1].Name < c.Specs[i].Name, "bridges out of order")
 	}
 	return c
 }
@@ -93,18 +92,15 @@ func (d *decoder) bridgeSpec() BridgeSpec {
 	s := BridgeSpec{Name: d.bridgeName(), Config: string(d.Block(MaxBridgeConfig)), Sends: d.flags(2) != 0}
 	for range d.count(MaxBridgeFilters) {
 		filter := string(d.Block(MaxBridgeFilter))
-		if s.Filters = append(s.Filters, filter); !s.Sends || !topic.ValidFilter(filter) {
-			d.Fail("invalid topic filter, or a filter in a bridge that does not send")
-		}
+		s.Filters = append(s.Filters, filter)
+		d.check(s.Sends && topic.ValidFilter(filter), "invalid topic filter, or a filter in a bridge that does not send")
 	}
 	return s
 }
 
 func (d *decoder) bridgeName() string {
 	name := string(d.Block(MaxBridgeName))
-	if !ValidBridgeName(name) {
-		d.Fail("invalid bridge name")
-	}
+	d.check(ValidBridgeName(name), "invalid bridge name")
 	return name
 }
 
@@ -130,23 +126,23 @@ func (b *bridge) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) bridge() record {
-	d, m := &l.decoder, l.machine
-	spec := d.bridgeSpec()
+	m := l.machine
+	spec := l.bridgeSpec()
 	if !l.check(m.level >= level.Queues && len(m.bridges.byName) < MaxBridges, "too many bridges, or a bridge below machine level 6") {
 		return nil
 	}
 	b := m.bridges.add(spec.Name)
 	m.bridges.specify(b, &spec)
-	b.Note = string(d.Block(MaxBridgeNote))
-	b.Paused, b.Term, b.Owner, b.Position, b.Lost = d.flags(2) != 0, d.Uvarint(), l.node(), d.Uvarint(), d.Uvarint()
+	b.Note = string(l.Block(MaxBridgeNote))
+	b.Paused, b.Term, b.Owner, b.Position, b.Lost = l.flags(2) != 0, l.Uvarint(), l.node(), l.Uvarint(), l.Uvarint()
 	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "a bridge's term is in the future, or it has an owner but no term")
 	l.check(b.Position <= m.index+1 && b.Sends == (b.Position != 0), "a bridge's position is in the future, or does not agree with whether it sends")
-	for range d.count(maxLosses) {
-		b.Losses = append(b.Losses, Loss{l.pastIndex(), l.pastIndex(), d.lossCause()})
+	for range l.count(maxLosses) {
+		b.Losses = append(b.Losses, Loss{l.pastIndex(), l.pastIndex(), l.lossCause()})
 	}
 	l.check((b.Lost == 0) == (b.Losses == nil), "a bridge's count of losses contradicts its list of losses")
-	for range d.count(MaxBridgeSources) {
-		source, offset := d.offset()
+	for range l.count(MaxBridgeSources) {
+		source, offset := l.offset()
 		l.check(source != "", "a bridge has an offset for a source without a name")
 		b.offsets[source] = offset
 	}

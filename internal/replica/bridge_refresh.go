@@ -119,14 +119,13 @@ func (b *bridge) appendRefresh(dst []byte) []byte {
 }
 
 func (l *loader) refresh(b *bridge) {
-	d := &l.decoder
-	if len(d.Rest) == 0 || d.level < level.Shares {
+	if len(l.Rest) == 0 || l.level < level.Shares {
 		return
 	}
-	b.inStep, b.InStepAt = d.flags(2) != 0, d.Uvarint()
+	b.inStep, b.InStepAt = l.flags(2) != 0, l.Uvarint()
 	l.check(b.InStepAt <= l.machine.index && (b.InStepAt != 0 || !b.inStep), "the index at which a bridge was last up to date is missing or in the future")
-	for range d.count(MaxBridgeReplaced) {
-		name := d.Uvarint()
-		b.replaced[name] = replaced{d.Uvarint(), l.pastIndex()}
+	for range l.count(MaxBridgeReplaced) {
+		name := l.Uvarint()
+		b.replaced[name] = replaced{l.Uvarint(), l.pastIndex()}
 	}
 }

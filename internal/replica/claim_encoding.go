@@ -67,7 +67,7 @@ func (all *claimTable) appendValue(dst []byte) []byte {
 
 func (l *loader) claims() record {
 	all := &l.machine.claims
-	all.serial, all.token = l.decoder.Uvarint(), l.decoder.Uvarint()
+	all.serial, all.token = l.Uvarint(), l.Uvarint()
 	l.check(l.machine.level >= level.Shares && all.serial > 0, "claims")
 	l.claimants = map[uint64]*claimant{}
 	return all
@@ -75,7 +75,7 @@ func (l *loader) claims() record {
 
 // claimSerial reads the number of a ticket (a place in the waiting line for a claim) or of a claimant (a connection that has tickets).
 func (l *loader) claimSerial() uint64 {
-	serial := l.decoder.Uvarint()
+	serial := l.Uvarint()
 	l.check(serial > 0 && serial <= l.machine.claims.serial, "number of a claim")
 	return serial
 }
@@ -90,9 +90,9 @@ func (c *claimant) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) claimant() record {
-	d, m := &l.decoder, l.machine
-	c := &claimant{serial: l.claimSerial(), conn: Conn{l.node(), d.Uvarint(), d.Uvarint()}, connected: d.flags(2) != 0}
-	c.client, c.user = l.client(), string(d.Block(MaxUser))
+	m := l.machine
+	c := &claimant{serial: l.claimSerial(), conn: Conn{l.node(), l.Uvarint(), l.Uvarint()}, connected: l.flags(2) != 0}
+	c.client, c.user = l.client(), string(l.Block(MaxUser))
 	n := m.members.nodes[c.conn.Node]
 	s := n.connections[c.conn.Number]
 	l.check(c.conn == Conn{} || c.conn.Number > 0 && c.conn.Incarnation == n.incarnation && n.claimants[c.conn.Number] == nil, "claimant's connection")
@@ -116,11 +116,11 @@ func (t *ticket) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) ticket() record {
-	d, m := &l.decoder, l.machine
-	t := &ticket{serial: l.claimSerial(), owner: l.claimants[d.Uvarint()], token: d.AtMost(m.claims.token), index: d.AtMost(m.index), since: l.time()}
+	m := l.machine
+	t := &ticket{serial: l.claimSerial(), owner: l.claimants[l.Uvarint()], token: l.AtMost(m.claims.token), index: l.AtMost(m.index), since: l.time()}
 	until := l.time()
-	t.lease = d.lease()
-	name := string(d.Block(MaxClaimName))
+	t.lease = l.lease()
+	name := string(l.Block(MaxClaimName))
 	if !l.check(t.owner != nil && ValidClaimName(name) && t.owner.tickets[name] == nil, "ticket") {
 		return nil
 	}

@@ -39,13 +39,17 @@ func newDecoder(b []byte, level uint64, topics *interner) decoder {
 	return decoder{Decoder: codec.NewDecoder(b, ErrMalformed), level: level, topics: topics}
 }
 
+// check records a failure if the condition is false. It reports whether there was no failure so far.
+func (d *decoder) check(holds bool, what string) bool {
+	if !holds {
+		d.Fail(what)
+	}
+	return d.Err == nil
+}
+
 // require fails if the state machine is below the given level. Older releases of FoxMQ reject such a command as unknown, and all nodes must
 // reach the same result.
-func (d *decoder) require(level uint64) {
-	if d.level < level {
-		d.Fail("unknown kind")
-	}
-}
+func (d *decoder) require(level uint64) { d.check(d.level >= level, "unknown kind") }
 
 func (d *decoder) header() Header {
 	h := Header{Incarnation: d.Uvarint(), Number: d.Uvarint()}
@@ -182,9 +186,7 @@ func (d *decoder) end() *End {
 
 func (d *decoder) subscribe() *Subscribe {
 	s := &Subscribe{Connection: d.connection(), ID: d.uint32()}
-	if s.ID > maxSubscriptionID {
-		d.Fail("subscription identifier too large")
-	}
+	d.check(s.ID <= maxSubscriptionID, "subscription identifier too large")
 	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
 		s.Subscriptions = append(s.Subscriptions, d.subscription())
 	}
@@ -225,26 +227,20 @@ func (d *decoder) unsubscribe() *Unsubscribe {
 func (d *decoder) filter() (filter string, shared bool) {
 	filter = string(d.Block(math.MaxUint16))
 	group, _, ok := topic.Parse(filter)
-	if !ok {
-		d.Fail("invalid topic filter")
-	}
+	d.check(ok, "invalid topic filter")
 	return filter, group != ""
 }
 
 func (d *decoder) ack() *Ack {
 	a := &Ack{Connection: d.connection(), Received: d.ascending(), Done: d.ascending(), Refused: d.refusals()}
-	if len(a.Received)+len(a.Done) == 0 {
-		d.Fail("empty list of acknowledgements")
-	}
+	d.check(len(a.Received)+len(a.Done) > 0, "empty list of acknowledgements")
 	return a
 }
 
 // ascending reads a list written by appendAscending. An empty list is nil.
 func (d *decoder) ascending() []uint64 {
 	count := d.Uvarint()
-	if count > MaxAcks || count > uint64(len(d.Rest)) {
-		d.Fail("too many delivery numbers")
-	}
+	d.check(count <= MaxAcks && count <= uint64(len(d.Rest)), "too many delivery numbers")
 	if d.Err != nil || count == 0 {
 		return nil
 	}
@@ -263,25 +259,20 @@ func (d *decoder) ascending() []uint64 {
 
 func (d *decoder) banTarget() BanTarget {
 	read := BanTarget{Kind: BanKind(d.Byte()), Value: string(d.Block(MaxBanValue))}
-	if t, err := NewBanTarget(read.Kind, read.Value); err != nil || t != read {
-		d.Fail("invalid ban target")
-	}
+	t, err := NewBanTarget(read.Kind, read.Value)
+	d.check(err == nil && t == read, "invalid ban target")
 	return read
 }
 
 func (d *decoder) banReason() string {
 	reason := string(d.Block(MaxBanReason))
-	if CheckBanReason(reason) != nil {
-		d.Fail("invalid ban reason")
-	}
+	d.check(CheckBanReason(reason) == nil, "invalid ban reason")
 	return reason
 }
 
 func (d *decoder) suspect() *Suspect {
 	s := &Suspect{Withdraw: d.flags(suspectEnd) != 0, Member: int(d.uint16()), Incarnation: d.Uvarint()}
-	if s.Incarnation == 0 {
-		d.Fail("incarnation 0 is invalid")
-	}
+	d.check(s.Incarnation > 0, "incarnation 0 is invalid")
 	return s
 }
 
@@ -378,9 +369,7 @@ func (d *decoder) packetID() uint16 {
 
 func (d *decoder) clientID() []byte {
 	id := d.Block(math.MaxUint16)
-	if !validClientID(id) {
-		d.Fail("invalid client id")
-	}
+	d.check(validClientID(id), "invalid client id")
 	return id
 }
 
@@ -390,9 +379,7 @@ func (d *decoder) user(present bool) string {
 		return ""
 	}
 	name := d.Block(MaxUser)
-	if len(name) == 0 || d.level < level.Queues {
-		d.Fail("empty user name, or a user name below machine level 6")
-	}
+	d.check(len(name) > 0 && d.level >= level.Queues, "empty user name, or a user name below machine level 6")
 	return string(name)
 }
 

@@ -129,8 +129,6 @@ func (l *loader) piece() record {
 		return nil
 	}
 	s := l.machine.collect(l.machine.members.nodes[member], p)
-	if !l.check(s != nil, "a piece of a long command is stored without the previous piece") {
-		return nil
-	}
+	l.check(s != nil, "a piece of a long command is stored without the previous piece")
 	return s
 }

@@ -68,9 +68,8 @@ func appendConditions(dst []byte, conditions []Condition) []byte {
 func (d *decoder) conditions() (conditions []Condition) {
 	for range d.count(MaxConditions) {
 		c := Condition{ConditionKind(d.flags(byte(conditionKinds))), string(d.Block(math.MaxUint16)), d.Uvarint(), d.uint32(), d.Uvarint()}
-		if conditions = append(conditions, c); !topic.ValidName(c.Topic) && (c.Topic != "" || c.Kind == IfClaim) {
-			d.Fail("a condition's topic is missing or is not a valid topic name")
-		}
+		conditions = append(conditions, c)
+		d.check(topic.ValidName(c.Topic) || c.Topic == "" && c.Kind != IfClaim, "a condition's topic is missing or is not a valid topic name")
 	}
 	return conditions
 }

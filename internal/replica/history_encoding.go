@@ -13,9 +13,7 @@ func (s Start) append(dst []byte) []byte {
 }
 
 func (d *decoder) start() Start {
-	if d.level < level.Queues {
-		d.Fail("history is not supported at this machine level")
-	}
+	d.check(d.level >= level.Queues, "history is not supported at this machine level")
 	return Start{d.Uvarint(), d.uint32(), int64(d.Uvarint())}
 }
 
@@ -67,9 +65,7 @@ func (d *decoder) past(end Start, most int) (messages []Past) {
 		rest := d.Rest
 		d.Rest = message
 		d.message(p.Message)
-		if !p.Start().after(last) || !end.after(p.Start()) || len(messages) == most {
-			d.Fail("history messages are out of order, out of range or too many")
-		}
+		d.check(p.Start().after(last) && end.after(p.Start()) && len(messages) < most, "history messages are out of order, out of range or too many")
 		d.Rest, last, messages = rest, p.Start(), append(messages, p)
 	}
 	return messages
@@ -91,14 +87,14 @@ func (b *bookmark) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) bookmark() record {
-	d, m := &l.decoder, l.machine
+	m := l.machine
 	b := &bookmark{session: l.sessionRef(), version: l.pastIndex()}
-	parks, live, count := d.Uvarint(), d.Uvarint(), d.Uvarint()
+	parks, live, count := l.Uvarint(), l.Uvarint(), l.Uvarint()
 	if !l.check(m.level >= level.Queues && live <= count && count > 0 && count <= MaxBehind, "a bookmark has a wrong number of subscriptions, or is below machine level 6") {
 		return nil
 	}
 	for i := range count {
-		h := b.session.subscriptions[string(d.Block(math.MaxUint16))]
+		h := b.session.subscriptions[string(l.Block(math.MaxUint16))]
 		if !l.check(h != nil && h.joined == 0 && !slices.Contains(b.live, h.filter), "a bookmark names a missing, shared or repeated subscription") {
 			return nil
 		}
@@ -106,12 +102,12 @@ func (l *loader) bookmark() record {
 			b.live = append(b.live, h.filter)
 			continue
 		}
-		b.reading = b.reading.With(h.behind(d.start()))
+		b.reading = b.reading.With(h.behind(l.start()))
 		m.sessions.filters.Unsubscribe(h.filter, b.session)
 	}
 	if b.session.bookmark = b; parks > 0 {
 		m.startParking(b, parks)
-		for _, p := range d.past(Start{Index: m.index + 1}, maxParked/levelOverhead) {
+		for _, p := range l.past(Start{Index: m.index + 1}, maxParked/levelOverhead) {
 			l.check(m.parking.add(b, p), "too many bytes of buffered messages")
 		}
 	}

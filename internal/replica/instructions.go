@@ -164,9 +164,8 @@ func (d *decoder) instructed() Command {
 		return p
 	case kindConnect:
 		c := d.connect()
-		if c.WillInstructions = in; !in.suitWill(c.Will) {
-			d.Fail("a CONNECT has instructions but no will, or its will has a deduplication ID")
-		}
+		c.WillInstructions = in
+		d.check(in.suitWill(c.Will), "a CONNECT has instructions but no will, or its will has a deduplication ID")
 		return c
 	}
 	d.Fail("a command has instructions but no message")

@@ -47,25 +47,18 @@ func (c *Put) Append(dst []byte) []byte {
 
 func (d *decoder) put() *Put {
 	d.require(level.Queues)
-	p := &Put{Key: d.entryKey(), If: d.Uvarint() - 1}
-	p.Value = d.entryValue()
-	return p
+	return &Put{Key: d.entryKey(), If: d.Uvarint() - 1, Value: d.entryValue()}
 }
 
 func (d *decoder) entryKey() string {
 	key := string(d.Block(MaxEntryKey))
-	if d.Err == nil && !validEntryKey(key) {
-		d.Fail("invalid entry key")
-	}
+	d.check(validEntryKey(key), "invalid entry key")
 	return key
 }
 
 // entryValue reads the rest of the input as an entry's value.
 func (d *decoder) entryValue() []byte {
-	if len(d.Rest) > MaxEntryValue {
-		d.Fail("value too long")
-	}
-	if d.Err != nil {
+	if !d.check(len(d.Rest) <= MaxEntryValue, "value too long") {
 		return nil
 	}
 	value := bytes.Clone(d.Rest)

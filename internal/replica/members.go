@@ -72,9 +72,8 @@ func (d *decoder) approve() *Approve {
 	}
 	until := d.Uvarint()
 	list, rest, err := membership.DecodeList(d.Rest)
-	if d.Rest = rest; err != nil || until > math.MaxInt64 {
-		d.Fail("malformed approval of a member list")
-	}
+	d.Rest = rest
+	d.check(err == nil && until <= math.MaxInt64, "malformed approval of a member list")
 	return &Approve{List: list, Until: int64(until)}
 }
 
@@ -163,9 +162,9 @@ func (m *meta) appendMembers(dst []byte) []byte {
 
 // members reads what appendMembers wrote.
 func (l *loader) members() {
-	d, m := &l.decoder, l.machine
-	switches, width := d.Uvarint(), d.Uvarint()
-	poll, rest, err := membership.DecodePoll(d.Rest)
+	m := l.machine
+	switches, width := l.Uvarint(), l.Uvarint()
+	poll, rest, err := membership.DecodePoll(l.Rest)
 	if !l.check(err == nil && m.level >= level.Queues && width <= event.MaxMembers, "invalid record of the members") {
 		return
 	}
@@ -173,7 +172,7 @@ func (l *loader) members() {
 	for _, member := range poll.Leaving {
 		l.check(member < m.width, "unknown member")
 	}
-	m.switches, m.poll, d.Rest = switches, poll, rest
+	m.switches, m.poll, l.Rest = switches, poll, rest
 }
 
 // Resettle adapts the state for use in another cluster with the given number of members. All connections end as if their nodes had

@@ -116,9 +116,9 @@ func (e *onceEntry) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) once() record {
-	d, m := &l.decoder, l.machine
-	e := &onceEntry{first: Answer{Position: Position{l.pastIndex(), l.time(), d.uint32()}, Time: l.time()}, until: l.time()}
-	e.onceKey = onceKey{l.namespace(), string(d.Block(MaxOnce))}
+	m := l.machine
+	e := &onceEntry{first: Answer{Position: Position{l.pastIndex(), l.time(), l.uint32()}, Time: l.time()}, until: l.time()}
+	e.onceKey = onceKey{l.namespace(), string(l.Block(MaxOnce))}
 	if !l.check(m.level >= level.Shares && e.id != "" && m.once.byKey[e.onceKey] == nil && len(m.once.byKey) < m.limits.OnceIDs, "unexpected ID") {
 		return nil
 	}

@@ -55,21 +55,20 @@ func appendNumber(dst []byte, number uint32) []byte {
 
 // number reads what appendNumber wrote, and returns 0 if it wrote nothing.
 func (l *loader) number() uint32 {
-	d := &l.decoder
-	if len(d.Rest) < 2 || d.Rest[0] != 0 || d.Rest[1] != 0 || l.machine.level < level.Queues {
+	if len(l.Rest) < 2 || l.Rest[0] != 0 || l.Rest[1] != 0 || l.machine.level < level.Queues {
 		return 0
 	}
-	d.Rest = d.Rest[2:]
-	return d.uint32()
+	l.Rest = l.Rest[2:]
+	return l.uint32()
 }
 
 // position reads the position that appendWithPosition may have written before the numbers.
 func (l *loader) position() (p Position) {
 	number := l.number()
-	if rest := l.decoder.Rest; len(rest) == 0 || rest[0] != 0 {
+	if rest := l.Rest; len(rest) == 0 || rest[0] != 0 {
 		return Position{}
 	}
-	l.decoder.Uvarint()
+	l.Uvarint()
 	p = Position{l.pastIndex(), l.time(), number}
 	l.check(l.machine.level >= level.Queues, "positions are not supported at this machine level")
 	return p
@@ -77,10 +76,10 @@ func (l *loader) position() (p Position) {
 
 // gaps reads the Gaps field of a retained message.
 func (l *loader) gaps() int64 {
-	if rest := l.decoder.Rest; len(rest) == 0 || rest[0] != 0 {
+	if rest := l.Rest; len(rest) == 0 || rest[0] != 0 {
 		return 0
 	}
-	l.decoder.Uvarint()
+	l.Uvarint()
 	gaps := l.time()
 	l.check(gaps > 0 && l.machine.level >= level.Queues, "a retained message's time of gaps is 0, or is stored below machine level 6")
 	return gaps

@@ -38,11 +38,11 @@ func Load(members int, limits Limits, records iter.Seq2[[]byte, []byte]) (*Machi
 
 // loader is the state of Load.
 type loader struct {
+	decoder       // reads the current record
 	machine       *Machine
-	decoder       decoder // reads the current record
-	read          []byte  // the current record as it was read, in the form that is hashed
-	element       []byte  // the current record as Flush would write it
-	last          []byte  // the previous key
+	read          []byte // the current record as it was read, in the form that is hashed
+	element       []byte // the current record as Flush would write it
+	last          []byte // the previous key
 	clients       interner
 	bodies        map[uint64]*body     // by id
 	sessions      map[uint64]*session  // by createdAt
@@ -52,27 +52,16 @@ type loader struct {
 }
 
 func (l *loader) load(key, value []byte) error {
-	d := &l.decoder
-	*d = newDecoder(value, l.machine.level, &l.machine.topics)
-	if len(key) == 0 || bytes.Compare(key, l.last) <= 0 {
-		d.Fail("key out of order")
-		return d.Err
+	l.decoder = newDecoder(value, l.machine.level, &l.machine.topics)
+	if !l.check(len(key) > 0 && bytes.Compare(key, l.last) > 0, "key out of order") {
+		return l.Err
 	}
 	l.last = append(l.last[:0], key...)
 	r := l.record(key[0])
-	l.check(len(d.Rest) == 0, "extra bytes after the record")
-	if d.Err != nil {
-		return d.Err
+	if !l.check(len(l.Rest) == 0, "extra bytes after the record") {
+		return l.Err
 	}
 	return l.addToHash(r, key, value)
-}
-
-// check records a failure if the condition is false. It reports whether there was no failure so far.
-func (l *loader) check(holds bool, what string) bool {
-	if !holds {
-		l.decoder.Fail(what)
-	}
-	return l.decoder.Err == nil
 }
 
 // addToHash adds a record to the hash. It refuses records that Flush would encode differently, so that each state has only
@@ -82,7 +71,7 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 	l.read = binary.AppendUvarint(l.read[:0], uint64(len(key)))
 	l.read = append(append(l.read, key...), value...)
 	if !l.check(bytes.Equal(l.element, l.read), "the record is not in its canonical encoding") {
-		return l.decoder.Err
+		return l.Err
 	}
 	k := r.tracked()
 	k.seed, k.recorded = lthash.SeedOf(l.element), true
@@ -90,7 +79,7 @@ func (l *loader) addToHash(r record, key, value []byte) error {
 	return nil
 }
 
-// record reads the value of a record of the given kind. It returns nil only after a failure.
+// record reads the value of a record of the given kind. After a failure, the result must not be used.
 func (l *loader) record(kind byte) record {
 	if !l.check(kind == recordMeta || l.machine.index > 0, "the first record is not the meta record") || !l.check(recordReaders[kind] != nil, "unknown kind") {
 		return nil
@@ -132,28 +121,28 @@ var recordReaders = [256]func(*loader) record{
 
 // pastIndex reads the index of a transaction that was already applied.
 func (l *loader) pastIndex() uint64 {
-	index := l.decoder.Uvarint()
+	index := l.Uvarint()
 	l.check(index > 0 && index <= l.machine.index, "stream index is 0 or in the future")
 	return index
 }
 
-func (l *loader) time() int64 { return int64(l.decoder.Uvarint()) }
+func (l *loader) time() int64 { return int64(l.Uvarint()) }
 
-func (l *loader) message() *Message {
+func (l *loader) newMessage() *Message {
 	m := &Message{}
-	l.decoder.message(m)
+	l.message(m)
 	return m
 }
 
 func (l *loader) meta() record {
 	m := &l.machine.meta
-	m.index, m.time, m.bodies = l.decoder.Uvarint(), l.time(), l.decoder.Uvarint()
+	m.index, m.time, m.bodies = l.Uvarint(), l.time(), l.Uvarint()
 	l.check(m.index > 0, "the meta record has stream index 0")
-	if len(l.decoder.Rest) > 0 {
-		m.level, m.gaps = l.decoder.Uvarint(), l.time()
+	if len(l.Rest) > 0 {
+		m.level, m.gaps = l.Uvarint(), l.time()
 		l.check(m.level > level.First && m.level <= level.Highest, "unsupported machine level")
 	}
-	if len(l.decoder.Rest) > 0 {
+	if len(l.Rest) > 0 {
 		l.members()
 	}
 	return m
@@ -161,13 +150,13 @@ func (l *loader) meta() record {
 
 func (l *loader) member() record {
 	number := l.node()
-	if l.decoder.Err != nil {
+	if l.Err != nil {
 		return nil
 	}
 	n := l.machine.members.nodes[number]
-	n.incarnation, n.next = l.decoder.Uvarint(), l.decoder.Uvarint()
+	n.incarnation, n.next = l.Uvarint(), l.Uvarint()
 	l.check(n.incarnation > 0, "incarnation 0 is invalid")
-	for last := -1; l.decoder.Err == nil && len(l.decoder.Rest) > 0; {
+	for last := -1; l.Err == nil && len(l.Rest) > 0; {
 		by := l.node()
 		l.check(by > last && by != n.member, "invalid list of suspecting members")
 		n.suspectedBy = append(n.suspectedBy, by)
@@ -178,14 +167,14 @@ func (l *loader) member() record {
 
 // bodyID reads the ID of a queued message (body) that was already created; 0 means none.
 func (l *loader) bodyID() uint64 {
-	id := l.decoder.Uvarint()
+	id := l.Uvarint()
 	l.check(id <= l.machine.bodies, "message ID that was never assigned")
 	return id
 }
 
 func (l *loader) body() record {
 	sender := l.holder()
-	b := &body{position: l.position(), id: l.bodyID(), time: l.time(), message: l.message()}
+	b := &body{position: l.position(), id: l.bodyID(), time: l.time(), message: l.newMessage()}
 	if sender.Kind != UnknownHolder && l.check(b.message.Direct, "a sender is stored for a message that is not a direct message") {
 		b.sender = l.machine.accounts.of(sender)
 	}
@@ -196,15 +185,15 @@ func (l *loader) body() record {
 }
 
 func (l *loader) retained() record {
-	d, s := &l.decoder, &l.machine.retained
+	s := &l.machine.retained
 	holder := l.holder()
 	r := Retained{Number: l.number(), Gaps: l.gaps(), Index: l.pastIndex(), Time: l.time()}
 	id := l.bodyID()
 	r.ClientID = l.client()
-	r.Message = l.message()
+	r.Message = l.newMessage()
 	l.check(len(r.Message.Payload) > 0, "empty retained message")
 	old, _ := s.topics.Get(r.Message.Topic)
-	if d.Err != nil || !l.check(s.hasRoom(old, &r), "too many retained messages") {
+	if l.Err != nil || !l.check(s.hasRoom(old, &r), "too many retained messages") {
 		return nil
 	}
 	e := s.put(old, r, s.accounts.of(holder))
@@ -216,7 +205,7 @@ func (l *loader) retained() record {
 
 // client reads a client ID and reuses the string if other records have the same one.
 func (l *loader) client() string {
-	b := l.decoder.clientID()
+	b := l.clientID()
 	if s, ok := l.clients.lookup(b); ok {
 		return s
 	}
@@ -239,8 +228,8 @@ func (l *loader) share(id uint64, e *retainedEntry) *body {
 }
 
 func (l *loader) group() record {
-	next := l.decoder.Uvarint()
-	g := l.machine.groups.byName[string(l.decoder.Block(1<<16-1))]
+	next := l.Uvarint()
+	g := l.machine.groups.byName[string(l.Block(1<<16-1))]
 	if !l.check(g != nil, "group without members") {
 		return nil
 	}
@@ -255,9 +244,8 @@ func (l *loader) group() record {
 }
 
 func (l *loader) ban() record {
-	d, m := &l.decoder, l.machine
-	e := &BanEntry{Index: l.pastIndex(), Node: l.node(), Until: l.time()}
-	e.BanTarget, e.Reason = d.banTarget(), d.banReason()
+	m := l.machine
+	e := &BanEntry{Index: l.pastIndex(), Node: l.node(), Until: l.time(), BanTarget: l.banTarget(), Reason: l.banReason()}
 	l.check(len(m.bans.byTarget) < m.limits.Bans, "too many bans")
 	if !l.check(m.bans.byTarget[e.BanTarget] == nil, "two bans of one target") {
 		return nil
@@ -266,15 +254,12 @@ func (l *loader) ban() record {
 }
 
 func (l *loader) entry() record {
-	d, m := &l.decoder, l.machine
-	e := &KeyValue{Index: l.pastIndex(), Node: l.node(), Key: d.entryKey()}
-	e.Value = d.entryValue()
+	m := l.machine
+	e := &KeyValue{Index: l.pastIndex(), Node: l.node(), Key: l.entryKey(), Value: l.entryValue()}
 	if !l.check(m.level >= level.Queues && len(e.Value) > 0 && m.keyValues.byKey[e.Key] == nil, "empty, duplicate or unsupported entry") {
 		return nil
 	}
 	stored := m.keyValues.put(e, &m.limits)
-	if !l.check(stored != nil, "too many entries") {
-		return nil
-	}
+	l.check(stored != nil, "too many entries")
 	return stored
 }

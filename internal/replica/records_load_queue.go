@@ -7,12 +7,11 @@ import (
 )
 
 func (l *loader) single() record {
-	d := &l.decoder
-	p := l.flags()
-	s, number := l.sessionRef(), d.Uvarint()
-	p.body = l.bodies[d.Uvarint()]
+	p := l.deliveryFlags()
+	s, number := l.sessionRef(), l.Uvarint()
+	p.body = l.bodies[l.Uvarint()]
 	p.via = newVia(l.groupName(), l.ids(math.MaxUint64))
-	if d.Err != nil {
+	if l.Err != nil {
 		return nil
 	}
 	b := s.blockFor(number, true)
@@ -23,20 +22,19 @@ func (l *loader) single() record {
 }
 
 func (l *loader) block() record {
-	d := &l.decoder
-	s, first := l.sessionRef(), d.Uvarint()
+	s, first := l.sessionRef(), l.Uvarint()
 	if !l.check(l.machine.level >= level.Queues, "blocks are not supported at this machine level") {
 		return nil
 	}
 	b := s.blockFor(first, false)
 	l.check(len(b.list) == 0 && b == s.queue.blocks[len(s.queue.blocks)-1], "blocks of deliveries are out of order")
-	b.list = make([]pending, 0, min(len(d.Rest), blockSize))
-	for id := uint64(0); d.Err == nil && len(d.Rest) > 0; {
-		offset, length, p := uint64(d.Byte()), uint64(d.Byte()), l.flags()
-		p.via = newVia(l.groupName(), l.ids(d.Uvarint()))
+	b.list = make([]pending, 0, min(len(l.Rest), blockSize))
+	for id := uint64(0); l.Err == nil && len(l.Rest) > 0; {
+		offset, length, p := uint64(l.Byte()), uint64(l.Byte()), l.deliveryFlags()
+		p.via = newVia(l.groupName(), l.ids(l.Uvarint()))
 		l.check(offset+length <= blockSize, "a range of deliveries extends beyond its block")
 		for i := range length {
-			step := d.Uvarint()
+			step := l.Uvarint()
 			id += step>>1 ^ -(step & 1) // zigzag decoding, as in binary.Varint
 			p.body = l.bodies[id]
 			l.addDelivery(b, b.first+offset+i, p)
@@ -47,9 +45,9 @@ func (l *loader) block() record {
 	return b
 }
 
-// flags reads the flags of a queued delivery, which pending.flags has written.
-func (l *loader) flags() pending {
-	flags := l.decoder.flags(queuedEnd)
+// deliveryFlags reads the flags of a queued delivery, which pending.flags has written.
+func (l *loader) deliveryFlags() pending {
+	flags := l.flags(queuedEnd)
 	p := pending{
 		qos: flags & 3, retain: flags&queuedRetain != 0, order: flags&queuedOrder != 0, sender: flags&queuedSender != 0,
 		received: flags&queuedReceived != 0, replayed: flags&queuedReplayed != 0,
@@ -80,7 +78,7 @@ func (l *loader) addDelivery(b *block, number uint64, p pending) bool {
 
 // groupName reads the name of a shared subscription, which may no longer exist; empty means none.
 func (l *loader) groupName() string {
-	b := l.decoder.Block(math.MaxUint16)
+	b := l.Block(math.MaxUint16)
 	if g := l.machine.groups.byName[string(b)]; g != nil {
 		return g.name
 	}
@@ -89,9 +87,8 @@ func (l *loader) groupName() string {
 
 // ids reads subscription identifiers until the record ends. The argument most is the maximum number to read.
 func (l *loader) ids(most uint64) (ids []uint32) {
-	d := &l.decoder
-	for least := uint32(1); d.Err == nil && len(d.Rest) > 0 && uint64(len(ids)) < most; {
-		id := d.uint32()
+	for least := uint32(1); l.Err == nil && len(l.Rest) > 0 && uint64(len(ids)) < most; {
+		id := l.uint32()
 		l.check(id >= least && id <= maxSubscriptionID, "subscription identifiers are out of order or too large")
 		ids = append(ids, id)
 		least = id

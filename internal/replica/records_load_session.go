@@ -7,34 +7,33 @@ import (
 )
 
 func (l *loader) session() record {
-	d := &l.decoder
-	flags := d.Byte()
+	flags := l.Byte()
 	s := &session{connected: flags&sessionConnected != 0, persistent: flags&sessionPersistent != 0, createdAt: l.pastIndex()}
 	s.conn.Node = l.node()
-	s.conn.Incarnation, s.conn.Number = d.Uvarint(), d.connection()
-	s.expiry, s.willDelay = d.uint32(), d.uint32()
+	s.conn.Incarnation, s.conn.Number = l.Uvarint(), l.connection()
+	s.expiry, s.willDelay = l.uint32(), l.uint32()
 	willAt, endAt := l.time(), l.time()
-	s.queue.next, s.queue.offered = d.Uvarint(), d.Uvarint()
-	s.client, s.user = l.client(), d.user(flags&sessionUser != 0)
+	s.queue.next, s.queue.offered = l.Uvarint(), l.Uvarint()
+	s.client, s.user = l.client(), l.user(flags&sessionUser != 0)
 	s.anonymous = flags&sessionAnonymous != 0
 	l.check(!s.anonymous || s.user == "" && l.machine.level >= level.Shares, "unknown flags")
 	if flags&sessionOvertook != 0 {
-		s.overtaken = Conn{Node: l.node(), Incarnation: d.Uvarint(), Number: d.connection()}
+		s.overtaken = Conn{Node: l.node(), Incarnation: l.Uvarint(), Number: l.connection()}
 	}
 	if flags&sessionConnectedAt != 0 {
-		d.require(level.Shares)
-		if s.connectedAt = l.pastIndex(); d.flags(2) != 0 && l.check(d.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
-			s.willInstructions = d.instructions()
+		l.require(level.Shares)
+		if s.connectedAt = l.pastIndex(); l.flags(2) != 0 && l.check(l.Byte() == kindInstructions, "the will's instructions begin with a wrong kind byte") {
+			s.willInstructions = l.instructions()
 		}
 	}
 	if flags&sessionWill != 0 {
-		s.will = l.message()
+		s.will = l.newMessage()
 	}
 	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will), "will instructions without a will, or with foxmq-once")
 	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
 	l.check(s.persistent || s.expiry == 0 && s.connected, "local session without a connection")
 	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions with the same index or client id")
-	if d.Err != nil {
+	if l.Err != nil {
 		return nil
 	}
 	l.addSession(s)
@@ -51,7 +50,7 @@ func (l *loader) session() record {
 
 // node reads a member number.
 func (l *loader) node() int {
-	number := l.decoder.Uvarint()
+	number := l.Uvarint()
 	if !l.check(number < uint64(len(l.machine.members.nodes)), "unknown member") {
 		return 0
 	}
@@ -102,20 +101,20 @@ func (l *loader) disconnect(s *session, willAt, endAt int64, urgent bool) {
 
 // sessionRef reads the index of the CONNECT that created a session (createdAt), and returns that session, or nil if there is none.
 func (l *loader) sessionRef() *session {
-	s := l.sessions[l.decoder.Uvarint()]
+	s := l.sessions[l.Uvarint()]
 	l.check(s != nil, "the record refers to a missing session")
 	return s
 }
 
 func (l *loader) subscription() record {
-	d, m := &l.decoder, l.machine
-	h := &storedSubscription{session: l.sessionRef(), joined: d.Uvarint()}
-	h.id = d.uint32()
+	m := l.machine
+	h := &storedSubscription{session: l.sessionRef(), joined: l.Uvarint()}
+	h.id = l.uint32()
 	l.check(h.id <= maxSubscriptionID, "subscription identifier too large")
-	sub := d.subscription()
+	sub := l.decoder.subscription()
 	h.filter, h.subscriptionOptions = sub.Filter, sub.options(h.id)
 	l.check(shared(h.filter) == (h.joined > 0) && h.joined <= m.index, "a subscription's join index is in the future, or does not agree with whether it is shared")
-	if d.Err != nil {
+	if l.Err != nil {
 		return nil
 	}
 	s := h.session
@@ -132,12 +131,11 @@ func (l *loader) subscription() record {
 }
 
 func (l *loader) page() record {
-	d := &l.decoder
-	p := &page{session: l.sessionRef(), number: d.Byte()}
+	p := &page{session: l.sessionRef(), number: l.Byte()}
 	for i := range p.ids {
-		p.ids[i] = binary.BigEndian.Uint64(d.Fixed(8))
+		p.ids[i] = binary.BigEndian.Uint64(l.Fixed(8))
 	}
-	if !l.check(!p.empty(), "a record of packet identifiers that wait for PUBREL is empty") || d.Err != nil {
+	if !l.check(!p.empty(), "a record of packet identifiers that wait for PUBREL is empty") {
 		return nil
 	}
 	l.machine.chargePage(p.session, 1)

@@ -78,12 +78,11 @@ func (c *cursor) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) cursor() record {
-	d := &l.decoder
 	s := l.sessionRef()
-	c := &cursor{index: l.pastIndex(), next: d.Uvarint(), end: d.Uvarint()}
-	id, sub := d.uint32(), d.subscription()
+	c := &cursor{index: l.pastIndex(), next: l.Uvarint(), end: l.Uvarint()}
+	id, sub := l.uint32(), l.decoder.subscription()
 	c.options = subscriptionOptions{id: id, qos: sub.QoS, noLocal: sub.NoLocal, order: sub.Order, sender: sub.Sender}
-	c.after = string(d.Block(math.MaxUint16))
+	c.after = string(l.Block(math.MaxUint16))
 	l.check(id <= maxSubscriptionID, "subscription identifier too large")
 	if !l.check(l.machine.level >= level.Queues, "cursors are not supported at this machine level") {
 		return nil

@@ -39,9 +39,7 @@ func (s *Sender) append(dst []byte) []byte {
 func (d *decoder) sender() *Sender {
 	d.require(level.Shares)
 	user, client := d.Block(MaxUser), d.Block(math.MaxUint16)
-	if !validClientID(client) {
-		d.Fail("the sender's client ID is empty, is not UTF-8 or contains U+0000")
-	}
+	d.check(validClientID(client), "the sender's client ID is empty, is not UTF-8 or contains U+0000")
 	return &Sender{User: string(user), ClientID: string(client), Connected: d.Uvarint(), UserUnknown: d.flags(2) != 0}
 }
 
@@ -65,8 +63,7 @@ func (n namespace) append(dst []byte) []byte {
 }
 
 func (l *loader) namespace() namespace {
-	d := &l.decoder
-	n := namespace{Holder{HolderKind(d.Byte()), string(d.Block(maxHolderName))}, string(d.Block(maxHolderName))}
+	n := namespace{Holder{HolderKind(l.Byte()), string(l.Block(maxHolderName))}, string(l.Block(maxHolderName))}
 	l.check(n.Kind == UserHolder || n.Kind == OperatorHolder, "namespace")
 	return n
 }

@@ -56,22 +56,19 @@ func (m *Machine) subscribe(s *session, c *Subscribe, res *Result) Outcome {
 	res.Effects[len(res.Effects)-1].Codes = codes
 	first, left := len(res.Effects), m.newBatch()
 	for i := range c.Subscriptions {
-		if c.From != nil {
-			codes[i] = m.grantFrom(s, &c.Subscriptions[i], c.ID, *c.From)
-			continue
+		switch want := &c.Subscriptions[i]; {
+		case c.From != nil:
+			codes[i] = m.grantFrom(s, want, c.ID, *c.From)
+		case c.claims(want.Filter):
+			codes[i] = m.claim(s, want, c, res)
+		case c.joins(want.Filter):
+			codes[i] = m.joinQueue(s, want, c)
+		default:
+			// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
+			waiting := max(s.queue.replayed, len(res.Effects)-first)
+			mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes // replays can exceed this limit
+			codes[i] = m.grant(s, want, c.ID, mayReplay, &left, res)
 		}
-		if c.claims(c.Subscriptions[i].Filter) {
-			codes[i] = m.claim(s, &c.Subscriptions[i], c, res)
-			continue
-		}
-		if c.joins(c.Subscriptions[i].Filter) {
-			codes[i] = m.joinQueue(s, &c.Subscriptions[i], c)
-			continue
-		}
-		// Retained messages sent at QoS 0 are not queued, but their number has to be bounded too.
-		waiting := max(s.queue.replayed, len(res.Effects)-first)
-		mayReplay := waiting < m.limits.Queue && m.sessions.subscriptionBytes <= m.limits.SubscriptionBytes // replays can exceed this limit
-		codes[i] = m.grant(s, &c.Subscriptions[i], c.ID, mayReplay, &left, res)
 	}
 	if last := s.lastCursor(); last != nil && last.index == m.index {
 		res.effect(Paused, s)

@@ -34,9 +34,7 @@ func appendAddress(dst []byte, a netip.Addr) []byte { return appendString(dst, s
 func (d *decoder) address() netip.Addr {
 	b := d.Block(16)
 	a, ok := netip.AddrFromSlice(b)
-	if !ok && len(b) > 0 {
-		d.Fail("a timer's IP address is neither 4 nor 16 bytes long")
-	}
+	d.check(ok || len(b) == 0, "a timer's IP address is neither 4 nor 16 bytes long")
 	return a
 }
 
@@ -58,7 +56,7 @@ func (s *timerState) appendValue(dst []byte) []byte {
 
 func (l *loader) timers() record {
 	s := &l.machine.timers.timerState
-	s.lastID, s.heldUntil, s.busyUntil, s.behind = l.decoder.Uvarint(), l.time(), l.time(), l.decoder.flags(2) != 0
+	s.lastID, s.heldUntil, s.busyUntil, s.behind = l.Uvarint(), l.time(), l.time(), l.flags(2) != 0
 	l.check(l.machine.level >= level.Shares && s.lastID > 0, "timers")
 	return s
 }
@@ -73,10 +71,10 @@ func (t *delayed) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) timer() record {
-	d, m := &l.decoder, l.machine
+	m := l.machine
 	all, space := &m.timers, l.namespace()
 	t := &delayed{
-		id: d.Uvarint(), at: l.time(), turn: l.time(), node: l.node(), name: string(d.Block(MaxTimerName)), address: d.address(), message: l.message(),
+		id: l.Uvarint(), at: l.time(), turn: l.time(), node: l.node(), name: string(l.Block(MaxTimerName)), address: l.address(), message: l.newMessage(),
 	}
 	l.check(t.id > 0 && t.id <= all.lastID && t.message.Sender != nil && all.byName[timerKey{space, t.name}] == nil, "unexpected timer")
 	if !l.check(len(all.byID) < m.limits.Timers && all.bytes+t.size() <= m.limits.TimerBytes, "too many timers") {

@@ -26,8 +26,8 @@ func (t *tree) appendValue(dst []byte) []byte { return t.Edge().Append(dst) }
 func (l *loader) tree() record {
 	m := l.machine
 	edge := m.tree.Edge()
-	rest, err := edge.Decode(l.decoder.Rest)
-	l.decoder.Rest = rest
+	rest, err := edge.Decode(l.Rest)
+	l.Rest = rest
 	l.check(err == nil && m.level >= level.Queues && edge.Size > 0 && edge.Size <= m.index, "invalid record of the Merkle tree")
 	return &m.tree
 }

@@ -115,9 +115,7 @@ func (d *decoder) workCommand(kind byte) Command {
 		return &RemoveQueue{Name: d.laneName()}
 	}
 	terms := &QueueTerms{Settings: d.queueSettings(), Window: d.uint16()}
-	if terms.Window == 0 || d.Byte() != kindSubscribe {
-		d.Fail("a queue's terms have a window of 0, or no SUBSCRIBE follows them")
-	}
+	d.check(terms.Window > 0 && d.Byte() == kindSubscribe, "a queue's terms have a window of 0, or no SUBSCRIBE follows them")
 	s := d.subscribe()
 	s.Queues = terms
 	return s
@@ -125,9 +123,7 @@ func (d *decoder) workCommand(kind byte) Command {
 
 func (d *decoder) setQueue() *SetQueue {
 	c := &SetQueue{Name: d.laneName(), Filter: string(d.Block(math.MaxUint16)), Settings: d.queueSettings()}
-	if !topic.ValidQueueName(c.Name) || c.Filter != "" && !topic.ValidQueueFilter(c.Filter) {
-		d.Fail("invalid queue name or filter")
-	}
+	d.check(topic.ValidQueueName(c.Name) && (c.Filter == "" || topic.ValidQueueFilter(c.Filter)), "invalid queue name or filter")
 	return c
 }
 
@@ -137,9 +133,7 @@ func (d *decoder) laneName() string {
 
 func (d *decoder) queueSettings() QueueSettings {
 	s := QueueSettings{d.uint32(), d.uint32(), d.uint32(), d.uint32(), d.uint32()}
-	if !s.Valid() {
-		d.Fail("invalid queue settings")
-	}
+	d.check(s.Valid(), "invalid queue settings")
 	return s
 }
 
@@ -149,8 +143,6 @@ func (d *decoder) refusals() []uint64 {
 		return nil
 	}
 	list := d.ascending()
-	if len(list) == 0 {
-		d.Fail("empty list of refused deliveries")
-	}
+	d.check(len(list) > 0, "empty list of refused deliveries")
 	return list
 }

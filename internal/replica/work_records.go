@@ -20,16 +20,16 @@ func (q *workQueue) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) workQueue() record {
-	d, m := &l.decoder, l.machine
-	holder, c := l.holder(), d.setQueue()
+	m := l.machine
+	holder, c := l.holder(), l.setQueue()
 	l.check(len(m.work.byName) < m.limits.WorkQueues, "too many queues")
 	if !l.check(m.level >= level.Queues && c.Filter != "" && m.work.byName[c.Name] == nil, "invalid or duplicate queue") {
 		return nil
 	}
 	q := m.addQueue(c.Name, c.Filter, c.Settings, m.accounts.of(holder))
-	q.serial, q.dropped = d.Uvarint(), d.Uvarint()
+	q.serial, q.dropped = l.Uvarint(), l.Uvarint()
 	m.watchIdle(q, l.time())
-	m.setPolicy(q, d.policy())
+	m.setPolicy(q, l.policy())
 	l.check(q.policy != RefuseNew || holder.Kind == OperatorHolder, "a queue refuses publishers, but does not belong to the operator")
 	return q
 }
@@ -52,9 +52,8 @@ func (w *worker) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) worker() record {
-	d := &l.decoder
-	w := &worker{lane: l.lane(), session: l.sessionRef(), servedAt: d.Uvarint(), window: d.uint16()}
-	id, flags := d.uint32(), d.flags(workerEnd)
+	w := &worker{lane: l.lane(), session: l.sessionRef(), servedAt: l.Uvarint(), window: l.uint16()}
+	id, flags := l.uint32(), l.flags(workerEnd)
 	w.subscriptionOptions = subscriptionOptions{
 		id: id, qos: flags & 1, retainAsPublished: flags&workerRetainAsPublished != 0, order: flags&workerOrder != 0, sender: flags&workerSender != 0,
 	}
@@ -81,20 +80,20 @@ func (j *job) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) job() record {
-	d, m := &l.decoder, l.machine
-	in, serial, b := l.lane(), d.Uvarint(), l.bodies[d.Uvarint()]
+	m := l.machine
+	in, serial, b := l.lane(), l.Uvarint(), l.bodies[l.Uvarint()]
 	if !l.check(b != nil && b.recorded && b.sender == nil, "a job refers to a missing or direct message") || !l.check(serial <= in.queue.serial, "a job's number was never assigned") ||
 		!l.check(m.roomInAll(b, jobOverhead, 0), "queued messages exceed their limit") {
 		return nil
 	}
 	l.unused -= oneIf(b.uses == 0)
 	j := m.newJob(in, serial, b)
-	if j.failures = d.uint32(); len(d.Rest) == 0 {
+	if j.failures = l.uint32(); len(l.Rest) == 0 {
 		m.queueJob(j)
 		return j
 	}
-	s, number := l.sessionRef(), d.Uvarint()
-	if d.Err == nil && l.check(s.connected && number < s.queue.next && s.ensureWork().jobs[number] == nil, "a job is held by a disconnected session, or under an invalid delivery number") {
+	s, number := l.sessionRef(), l.Uvarint()
+	if l.Err == nil && l.check(s.connected && number < s.queue.next && s.ensureWork().jobs[number] == nil, "a job is held by a disconnected session, or under an invalid delivery number") {
 		m.giveJob(j, s, number)
 	}
 	return j
@@ -102,7 +101,7 @@ func (l *loader) job() record {
 
 // lane reads a name and returns that queue's lane (its jobs, or its dead letters), or nil if there is none.
 func (l *loader) lane() *lane {
-	found := l.machine.work.lane(l.decoder.laneName())
+	found := l.machine.work.lane(l.laneName())
 	l.check(found != nil, "no such queue")
 	return found
 }

@@ -55,9 +55,7 @@ func (d *decoder) policy() QueuePolicy {
 		return 0
 	}
 	p := QueuePolicy(d.Byte())
-	if p != DropNew && p != RefuseNew {
-		d.Fail("unknown policy for a full queue")
-	}
+	d.check(p == DropNew || p == RefuseNew, "unknown policy for a full queue")
 	return p
 }
 
