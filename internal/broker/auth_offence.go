@@ -39,17 +39,15 @@ func (c *client) reportOffence(offence bool) {
 // wrong password, or no CONNECT in time. Exceeding a limit is no offence. Call it before the connection is closed for the error.
 func (c *client) isOffence(err error) bool {
 	var answer *mqtt.Error
-	var plain tls.RecordHeaderError
-	var mishap benignError
 	switch {
-	case errors.As(err, &mishap):
+	case errors.As(err, new(benignError)):
 		return false
 	case errors.As(err, &answer):
 		return offences[answer.Code]
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return !c.announced.Load() && c.ctx.Err() == nil
 	}
-	return errors.Is(err, errNoConnect) || errors.As(err, &plain)
+	return errors.Is(err, errNoConnect) || errors.As(err, new(tls.RecordHeaderError))
 }
 
 // benignError wraps an error that a correct client may cause, so that it does not count as an offence although its reason code is in the

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -65,10 +66,8 @@ func (b *Broker) keepProving(ctx context.Context) {
 // await waits until the next check is due. It returns false if ctx has ended.
 func (p *claimProof) await(ctx context.Context) bool {
 	for p.claims.Load() == 0 {
-		select {
-		case <-ctx.Done():
+		if !pace.Await(ctx, p.wanted) {
 			return false
-		case <-p.wanted:
 		}
 	}
 	return pace.Sleep(ctx, proofCheck)
@@ -99,12 +98,7 @@ func (d *dispatcher) proved(submitted time.Time) {
 
 // closeHolders closes the connections of all holders, unless a new proof has come.
 func (b *Broker) closeHolders() {
-	closed := 0
-	for _, c := range b.conns.all() {
-		if c.closeUnproven() {
-			closed++
-		}
-	}
+	closed := container.Count(b.conns.all(), (*client).closeUnproven)
 	if closed > 0 {
 		b.config.Log.Warn("this node's commands are not ordered in time; closed the clients that hold claims", zap.Int("connections", closed))
 	}

@@ -62,10 +62,7 @@ func willMessage(w *mqtt.Will) *replica.Message {
 // persistent) sessions connect at once (docs/reference/semantics.md, "Losing the quorum").
 func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	c := h.client
-	timeout := time.NewTimer(c.broker.config.ConnectTimeout)
-	defer timeout.Stop()
-	poll := time.NewTicker(quorumPoll)
-	defer poll.Stop()
+	timeout, poll := time.After(c.broker.config.ConnectTimeout), time.Tick(quorumPoll)
 	for c.ctx.Err() == nil && !pace.Closed(h.admitted) {
 		if c.expiry == 0 && c.broker.config.State.Stalled() && h.startClean(cmd) {
 			c.broker.admitUnordered(c, cmd)
@@ -73,8 +70,8 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 		select {
 		case <-h.admitted:
 		case <-c.ctx.Done():
-		case <-poll.C:
-		case <-timeout.C:
+		case <-poll:
+		case <-timeout:
 			if !pace.Closed(h.admitted) {
 				c.broker.counters.connectTimeouts.Add(1)
 				c.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})

@@ -24,18 +24,16 @@ func (h *handshake) awaitOldConnection() {
 		return
 	}
 	h.connectKey = old.streamKey
-	grace, look := time.NewTimer(oldConnectionGrace), time.NewTicker(time.Millisecond)
-	defer grace.Stop()
-	defer look.Stop()
+	grace, look := time.After(oldConnectionGrace), time.Tick(time.Millisecond)
 	for !old.source.Silent() && (old.source.Pollable() || old.endMatters) {
 		select {
 		case <-old.ended:
 			return
-		case <-grace.C:
+		case <-grace:
 			return
 		case <-c.ctx.Done():
 			return
-		case <-look.C:
+		case <-look:
 		}
 	}
 }

@@ -103,10 +103,7 @@ func (p progressClients) send(c *client, m *replica.Machine) {
 // subscription has reached the position at which the client asked it to start, since resuming before that would deliver messages that the
 // client has not asked for.
 func (c *client) nextPosition(m *replica.Machine) (at history.MessageID, known bool) {
-	reading := c.routes.reading
-	if c.persistent {
-		reading, _ = m.Reading(c.id)
-	}
+	reading, _ := c.reading(m)
 	if !reading.Begun(m) || slices.ContainsFunc(reading, func(b replica.Behind) bool { return b.From.Index == 0 || b.From.Time > 0 }) {
 		return at, false
 	}

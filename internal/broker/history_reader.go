@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -137,14 +138,20 @@ func (h *historyReader) dropBatch() {
 	h.reader, h.passed, h.batch, h.bytes, h.failed = nil, 0, nil, 0, nil
 }
 
+// reading returns the client's subscriptions that read the history, and for a persistent session their version.
+func (c *client) reading(m *replica.Machine) (replica.Reading, uint64) {
+	if c.persistent {
+		return m.Reading(c.id)
+	}
+	return c.routes.reading, 0
+}
+
 // refresh loads the client's current subscriptions, and reports whether any of them still reads the history.
 func (h *historyReader) refresh() bool {
 	c := h.client
 	err := c.broker.config.State.Do(func(m *replica.Machine) {
-		reading := c.routes.reading
-		if c.persistent {
-			reading, h.version = m.Reading(c.id)
-		}
+		var reading replica.Reading
+		reading, h.version = c.reading(m)
 		if !slices.Equal(reading, h.reading) {
 			h.reading = reading
 			h.dropBatch()
@@ -164,10 +171,7 @@ func (h *historyReader) refresh() bool {
 func (h *historyReader) first() uint64 {
 	first := uint64(math.MaxUint64)
 	for _, b := range h.reading {
-		if b.From.Index == 0 {
-			b.From.Index = h.oldest
-		}
-		first = min(first, max(b.From.Index, h.store.Before(b.From.Time)))
+		first = min(first, max(cmp.Or(b.From.Index, h.oldest), h.store.Before(b.From.Time)))
 	}
 	return first
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // subscription holds the options with which a client has subscribed to a filter.
@@ -96,19 +97,40 @@ func (q *request) toReplica(s *mqtt.Subscription) replica.Subscription {
 	}
 }
 
-// checkSubscription checks a filter and the permission for it. It returns the reason code for SUBACK, which on success is the
-// granted QoS.
-func (c *client) checkSubscription(s *mqtt.Subscription) (mqtt.ReasonCode, error) {
-	counters := &c.broker.counters
+// check checks a subscription and the permission for it. It returns the reason code for SUBACK, which on success is the granted QoS. If the
+// subscription has only a work queue's name, it adds the queue's filter.
+func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCode, error) {
+	c := q.client
+	if !q.queues && isReserved(s.Filter) {
+		c.warnReserved(s.Filter)
+	}
+	if code, decided := q.checkNotice(s); decided {
+		return code, nil
+	}
+	if err := c.checkExclusive(s); err != nil {
+		return q.refusal(mqtt.ImplementationSpecificError, err), nil
+	}
 	group, filter, valid := topic.Parse(s.Filter)
+	permitted := c.maySubscribe
+	if q.joins(s.Filter) {
+		if q.readTerms(p); q.badTerms != nil {
+			return q.refuseQueue(s, mqtt.ImplementationSpecificError, q.badTerms), nil
+		}
+		exists, err := q.complete(s)
+		if err != nil {
+			return q.refuseQueue(s, mqtt.TopicFilterInvalid, err), nil
+		}
+		_, filter, valid = topic.ParseQueue(s.Filter)
+		permitted = func(queue string, qos byte) bool { return c.mayJoin(queue, qos, exists) }
+	}
 	switch {
 	case !valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(filter):
-		counters.refusedFilters.Add(1)
+		c.broker.counters.refusedFilters.Add(1)
 		return mqtt.TopicFilterInvalid, nil
 	case group != "" && s.NoLocal: // [MQTT-3.8.3-4]
 		return 0, &mqtt.Error{Code: mqtt.ProtocolError, Detail: "No Local is not allowed on a shared subscription"}
-	case !c.maySubscribe(s.Filter, s.QoS):
-		counters.deniedSubscriptions.Add(1)
+	case !permitted(s.Filter, s.QoS):
+		c.broker.counters.deniedSubscriptions.Add(1)
 		c.logRefusal("subscription denied, the topic is not permitted", zap.String("filter", s.Filter))
 		return mqtt.NotAuthorized, nil
 	}
@@ -196,15 +218,12 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 		}
 		q.classify(i, p.Filters[i])
 	}
+	filterAt := func(i int) string { return p.Filters[i] }
 	return c.perform(q, requestSteps{
-		filter: func(i int) string { return p.Filters[i] },
+		filter: filterAt,
 		local:  func(indexes []int, _ uint64) { c.broker.unsubscribe(q, p, indexes) },
 		replicated: func(indexes []int) replica.Command {
-			cmd := &replica.Unsubscribe{Connection: c.number}
-			for _, i := range indexes {
-				cmd.Filters = append(cmd.Filters, p.Filters[i])
-			}
-			return cmd
+			return &replica.Unsubscribe{Connection: c.number, Filters: container.Map(indexes, filterAt)}
 		},
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // A snapshot is a subscription whose client learns when it has all retained messages: a message on topic.Snapshot, the marker, follows. The
@@ -69,11 +70,7 @@ func (c *client) historyReading() (reading replica.Reading, err error) {
 	}
 	_ = c.awaitSnapshots(0) // earlier requests may still change the subscriptions; it fails only if the connection is closing
 	c.source.Pause()
-	err = c.broker.config.State.Do(func(m *replica.Machine) {
-		if reading = c.routes.reading; c.persistent {
-			reading, _ = m.Reading(c.id)
-		}
-	})
+	err = c.broker.config.State.Do(func(m *replica.Machine) { reading, _ = c.reading(m) })
 	return reading, err
 }
 
@@ -104,10 +101,8 @@ func (c *client) orderLocal(q *request, w requestSteps) error {
 func (c *client) awaitSnapshots(bytes int32) error {
 	for c.publisher.snapshots.Load() > bytes {
 		c.source.Pause()
-		select {
-		case <-c.ctx.Done():
+		if !pace.Await(c.ctx, c.publisher.caughtUp) {
 			return errClosing
-		case <-c.publisher.caughtUp:
 		}
 	}
 	return nil

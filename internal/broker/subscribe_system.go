@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // systemRoot is the prefix of the $SYS topics.
@@ -25,14 +26,8 @@ func (b *Broker) runSystemTopics(ctx context.Context) {
 	if b.config.SysInterval == 0 {
 		return
 	}
-	tick := time.NewTicker(b.config.SysInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	ticks := time.Tick(b.config.SysInterval)
+	for pace.Await(ctx, ticks) {
 		if b.config.State.Do(b.publishSystem) != nil {
 			return // the node has stopped
 		}

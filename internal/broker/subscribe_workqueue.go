@@ -32,42 +32,6 @@ var (
 // joins reports whether the filter names a work queue, and the machine level is high enough for work queues.
 func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
 
-// check checks a subscription, which may be to a work queue, and returns the reason code for SUBACK. If the subscription has only
-// a queue's name, it adds the queue's filter.
-func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCode, error) {
-	c := q.client
-	if !q.queues && isReserved(s.Filter) {
-		c.warnReserved(s.Filter)
-	}
-	if code, decided := q.checkNotice(s); decided {
-		return code, nil
-	}
-	if err := c.checkExclusive(s); err != nil {
-		return q.refusal(mqtt.ImplementationSpecificError, err), nil
-	}
-	if !q.joins(s.Filter) {
-		return c.checkSubscription(s)
-	}
-	if q.readTerms(p); q.badTerms != nil {
-		return q.refuseQueue(s, mqtt.ImplementationSpecificError, q.badTerms), nil
-	}
-	exists, err := q.complete(s)
-	if err != nil {
-		return q.refuseQueue(s, mqtt.TopicFilterInvalid, err), nil
-	}
-	_, filter, _ := topic.ParseQueue(s.Filter)
-	switch {
-	case len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(filter):
-		c.broker.counters.refusedFilters.Add(1)
-		return mqtt.TopicFilterInvalid, nil
-	case !c.mayJoin(s.Filter, s.QoS, exists):
-		c.broker.counters.deniedSubscriptions.Add(1)
-		c.logRefusal("subscription denied, the topic is not permitted", zap.String("filter", s.Filter))
-		return mqtt.NotAuthorized, nil
-	}
-	return mqtt.ReasonCode(s.QoS), nil
-}
-
 func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why error) mqtt.ReasonCode {
 	q.client.broker.counters.refusedFilters.Add(1)
 	q.client.logRefusal("subscription to a queue refused", zap.Error(fmt.Errorf("%.200q: %w", s.Filter, why)))

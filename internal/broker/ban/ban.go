@@ -14,12 +14,12 @@ import (
 type Table struct {
 	mu        sync.RWMutex
 	entries   map[replica.BanTarget]*replica.BanEntry // guarded by mu
-	addresses map[netip.Prefix]struct{}               // the banned address ranges; guarded by mu
+	addresses map[netip.Prefix]bool                   // the banned address ranges; guarded by mu
 }
 
 // NewTable returns an empty Table.
 func NewTable() *Table {
-	return &Table{entries: map[replica.BanTarget]*replica.BanEntry{}, addresses: map[netip.Prefix]struct{}{}}
+	return &Table{entries: map[replica.BanTarget]*replica.BanEntry{}, addresses: map[netip.Prefix]bool{}}
 }
 
 // Put adds or replaces a ban.
@@ -28,7 +28,7 @@ func (t *Table) Put(e *replica.BanEntry) {
 	defer t.mu.Unlock()
 	t.entries[e.BanTarget] = e
 	if e.Kind == replica.BanAddress {
-		t.addresses[netip.MustParsePrefix(e.Value)] = struct{}{}
+		t.addresses[netip.MustParsePrefix(e.Value)] = true
 	}
 }
 
@@ -46,9 +46,6 @@ func (t *Table) Remove(target replica.BanTarget) {
 func (t *Table) Matches(client, user string, from netip.Addr) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	if len(t.entries) == 0 {
-		return false
-	}
 	return t.entries[replica.BanTarget{Kind: replica.BanClient, Value: client}] != nil ||
 		t.entries[replica.BanTarget{Kind: replica.BanUser, Value: user}] != nil || t.covers(from)
 }
@@ -59,10 +56,8 @@ func (t *Table) covers(addr netip.Addr) bool {
 		return false
 	}
 	for bits := addr.BitLen(); bits >= 0; bits-- {
-		if prefix, err := addr.Prefix(bits); err == nil {
-			if _, banned := t.addresses[prefix]; banned {
-				return true
-			}
+		if prefix, err := addr.Prefix(bits); err == nil && t.addresses[prefix] {
+			return true
 		}
 	}
 	return false

@@ -13,8 +13,8 @@ type LazyContext struct {
 	Parent  context.Context
 	Timeout time.Duration
 
-	mu    sync.Mutex
-	inner atomic.Pointer[cancelable] // nil until the first use; written with mu held
+	start sync.Once
+	inner atomic.Pointer[cancelable] // nil until the first use
 }
 
 type cancelable struct {
@@ -24,18 +24,11 @@ type cancelable struct {
 
 // get returns the underlying context, and creates it at the first call.
 func (l *LazyContext) get() *cancelable {
-	if c := l.inner.Load(); c != nil {
-		return c
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	c := l.inner.Load()
-	if c == nil {
-		c = &cancelable{}
-		c.Context, c.cancel = context.WithTimeout(l.Parent, l.Timeout)
-		l.inner.Store(c)
-	}
-	return c
+	l.start.Do(func() {
+		ctx, cancel := context.WithTimeout(l.Parent, l.Timeout)
+		l.inner.Store(&cancelable{ctx, cancel})
+	})
+	return l.inner.Load()
 }
 
 // Cancel ends the context if it was used.

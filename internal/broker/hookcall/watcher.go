@@ -158,10 +158,7 @@ func (w *Watcher) Watch(ctx context.Context) {
 			time.Sleep(watchInterval)
 		case idle >= watchIdle:
 			idle = 0
-			select {
-			case <-ctx.Done():
-			case <-w.wake:
-			}
+			pace.Await(ctx, w.wake)
 		case closely > 0:
 			time.Sleep(watchInterval)
 		default:

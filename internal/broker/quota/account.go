@@ -128,10 +128,8 @@ func (a *Account) Await(ctx context.Context, p Pool, n int) bool {
 		*next = make(chan struct{}, 1)
 	}
 	a.ledger.mu.Unlock()
-	select {
-	case *next <- struct{}{}:
+	if pace.Send(ctx, *next, struct{}{}) {
 		defer func() { <-*next }()
-	case <-ctx.Done():
 	}
 	for ; ctx.Err() == nil; pace.Sleep(ctx, retryInterval) {
 		if a.Take(p, n) {

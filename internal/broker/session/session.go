@@ -14,11 +14,7 @@
 // A Session has no lock. The broker guards it with the mutex of its connection.
 package session
 
-import (
-	"iter"
-
-	"github.com/foxmq/foxmq/internal/util/container"
-)
+import "github.com/foxmq/foxmq/internal/util/container"
 
 // Limits has the limits of a session. Every field must be at least 1, except Receive, where 0 means no limit.
 type Limits struct {
@@ -165,17 +161,6 @@ func (s *Session[M]) Empty() bool { return len(s.front)+s.queue.Len() == 0 }
 
 // Bytes returns how much of QueueBytes is used.
 func (s *Session[M]) Bytes() int { return s.bytes }
-
-// Counted returns the queued entries that count towards the limits, oldest first.
-func (s *Session[M]) Counted() iter.Seq[*Entry[M]] {
-	return func(yield func(*Entry[M]) bool) {
-		for i := range s.queue.Len() {
-			if e := s.queue.At(i); !e.Free && !yield(e) {
-				return
-			}
-		}
-	}
-}
 
 // Pop sets sending to the next entry that may be sent at the time now, and reports whether there is one. A message that must wait because
 // too many are in flight blocks everything behind it, so that the order is kept across QoS levels. In a persistent session an expired

@@ -17,12 +17,21 @@ func (s *Session[M]) Unconfirmed() (count int) {
 }
 
 // Queue returns the messages in the queue, oldest first.
-func (s *Session[M]) Queue() iter.Seq[*Entry[M]] { return s.entries(false) }
+func (s *Session[M]) Queue() iter.Seq[*Entry[M]] {
+	return s.entries(func(e *Entry[M]) bool { return !e.Mark })
+}
 
 // Marks returns the placeholders in the queue, oldest first.
-func (s *Session[M]) Marks() iter.Seq[*Entry[M]] { return s.entries(true) }
+func (s *Session[M]) Marks() iter.Seq[*Entry[M]] {
+	return s.entries(func(e *Entry[M]) bool { return e.Mark })
+}
 
-func (s *Session[M]) entries(marks bool) iter.Seq[*Entry[M]] {
+// Counted returns the queued entries that count towards the limits, oldest first.
+func (s *Session[M]) Counted() iter.Seq[*Entry[M]] {
+	return s.entries(func(e *Entry[M]) bool { return !e.Free })
+}
+
+func (s *Session[M]) entries(wanted func(*Entry[M]) bool) iter.Seq[*Entry[M]] {
 	return func(yield func(*Entry[M]) bool) {
 		for i := range len(s.front) + s.queue.Len() {
 			var e *Entry[M]
@@ -31,7 +40,7 @@ func (s *Session[M]) entries(marks bool) iter.Seq[*Entry[M]] {
 			} else {
 				e = s.queue.At(i - len(s.front))
 			}
-			if e.Mark == marks && !yield(e) {
+			if wanted(e) && !yield(e) {
 				return
 			}
 		}
