@@ -89,10 +89,7 @@ func (d *decoder) connackProperties(p *Connack) {
 // Append implements Packet. If version v cannot express the packet's code, it appends nothing: close the connection
 // without a CONNACK [MQTT-3.2.2-6 of 3.1.1].
 func (p *Connack) Append(dst []byte, v Version) []byte {
-	present := byte(0)
-	if p.SessionPresent && p.Code == Success && v != V31 {
-		present = 1
-	}
+	present := bit(p.SessionPresent && p.Code == Success && v != V31, 1)
 	switch v {
 	case V31, V311:
 		if code, ok := p.Code.ReturnCode(); ok {

@@ -189,11 +189,7 @@ func (p *Connect) Append(dst []byte, _ Version) []byte {
 		name = "MQIsdp"
 	}
 	dst = appendBlock(dst, name)
-	level := byte(p.Version)
-	if p.Bridge {
-		level |= bridgeFlag
-	}
-	dst = append(dst, level, p.flags())
+	dst = append(dst, byte(p.Version)|bit(p.Bridge, bridgeFlag), p.flags())
 	dst = binary.BigEndian.AppendUint16(dst, p.KeepAlive)
 	if p.Version == V5 {
 		dst = p.appendProperties(dst)
@@ -211,21 +207,10 @@ func (p *Connect) Append(dst []byte, _ Version) []byte {
 	return finish(dst, body)
 }
 
-func (p *Connect) flags() (flags byte) {
-	if p.CleanStart {
-		flags |= connectCleanStart
-	}
+func (p *Connect) flags() byte {
+	flags := bit(p.CleanStart, connectCleanStart) | bit(p.HasUsername, connectUsername) | bit(p.HasPassword, connectPassword)
 	if w := p.Will; w != nil {
-		flags |= connectWill | w.QoS&3*connectWillQoS1
-		if w.Retain {
-			flags |= connectWillRetain
-		}
-	}
-	if p.HasUsername {
-		flags |= connectUsername
-	}
-	if p.HasPassword {
-		flags |= connectPassword
+		flags |= connectWill | w.QoS&3*connectWillQoS1 | bit(w.Retain, connectWillRetain)
 	}
 	return flags
 }

@@ -323,13 +323,10 @@ func appendOptional[T string | []byte](dst []byte, id propertyID, v T) []byte {
 }
 
 func appendUnless(dst []byte, id propertyID, v, absent bool) []byte {
-	switch {
-	case v == absent:
+	if v == absent {
 		return dst
-	case v:
-		return append(dst, byte(id), 1)
 	}
-	return append(dst, byte(id), 0)
+	return append(dst, byte(id), bit(v, 1))
 }
 
 func appendReceiveMaximum(dst []byte, v uint16) []byte {

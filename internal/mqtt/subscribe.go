@@ -118,12 +118,7 @@ func (s *Subscription) options(v Version) byte {
 	if v != V5 {
 		return options
 	}
-	if s.NoLocal {
-		options |= optionNoLocal
-	}
-	if s.RetainAsPublished {
-		options |= optionRetainPublished
-	}
+	options |= bit(s.NoLocal, optionNoLocal) | bit(s.RetainAsPublished, optionRetainPublished)
 	return options | s.RetainHandling&3*optionRetainHandling1
 }
 
@@ -164,8 +159,10 @@ func (d *decoder) reasons() []ReasonCode {
 }
 
 // Append implements Packet. MQTT 3 has a single code for all failures.
-func (p *Suback) Append(dst []byte, v Version) []byte {
-	dst = begin(dst, TypeSuback)
+func (p *Suback) Append(dst []byte, v Version) []byte { return p.append(dst, TypeSuback, v) }
+
+func (p *Suback) append(dst []byte, t Type, v Version) []byte {
+	dst = begin(dst, t)
 	body := len(dst)
 	dst = binary.BigEndian.AppendUint16(dst, p.PacketID)
 	if v == V5 {

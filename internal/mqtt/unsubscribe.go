@@ -57,14 +57,8 @@ func (d *decoder) unsuback() *Unsuback {
 
 // Append implements Packet.
 func (p *Unsuback) Append(dst []byte, v Version) []byte {
-	dst = begin(dst, TypeUnsuback)
-	body := len(dst)
-	dst = binary.BigEndian.AppendUint16(dst, p.PacketID)
-	if v == V5 {
-		dst = appendExplanation(dst, p.ReasonString, p.UserProperties)
-		for _, c := range p.Codes {
-			dst = append(dst, byte(c))
-		}
+	if v != V5 {
+		p = &Unsuback{PacketID: p.PacketID}
 	}
-	return finish(dst, body)
+	return (*Suback)(p).append(dst, TypeUnsuback, v)
 }

@@ -194,6 +194,14 @@ func appendBlock[T string | []byte](dst []byte, s T) []byte {
 	return append(dst, s...)
 }
 
+// bit returns the flag if it is set, and otherwise 0.
+func bit(set bool, flag byte) byte {
+	if set {
+		return flag
+	}
+	return 0
+}
+
 // begin appends the first byte of a packet. Everything appended from then until the call of finish is its body.
 func begin(dst []byte, t Type) []byte { return append(dst, byte(t)<<4|fixedFlags[t]) }
 
