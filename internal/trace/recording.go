@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -79,12 +81,7 @@ func (r *recording) add(w *Timeline) {
 
 // named returns a recording, or nil. The caller holds mu.
 func (t *Tracer) named(name string) *recording {
-	for _, r := range t.recordings {
-		if r.Name == name {
-			return r
-		}
-	}
-	return nil
+	return container.Find(t.recordings, func(r *recording) bool { return r.Name == name })
 }
 
 // updateActive stops and drops the recordings whose time is over, and updates Tracer.active. The caller holds mu.
@@ -129,11 +126,8 @@ func (t *Tracer) endHere(_ context.Context, e *ending) (found bool, _ error) {
 	return true, nil
 }
 
-func (t *Tracer) listHere(context.Context, *struct{}) (all []Trace, _ error) {
+func (t *Tracer) listHere(context.Context, *struct{}) ([]Trace, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, r := range t.recordings {
-		all = append(all, r.describe())
-	}
-	return all, nil
+	return container.Map(t.recordings, (*recording).describe), nil
 }

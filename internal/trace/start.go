@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // A new trace first warms up: it records the steps of messages, but adds no message to the trace. Otherwise a busy cluster would fill it
@@ -38,9 +39,7 @@ func (t *Tracer) startHere(ctx context.Context, spec *Spec) (Trace, error) {
 	if err := spec.Check(); err != nil {
 		return Trace{}, err
 	}
-	select {
-	case <-t.graph.Watch():
-	case <-ctx.Done():
+	if !pace.Await(ctx, t.graph.Watch()) {
 		return Trace{}, ctx.Err()
 	}
 	t.mu.Lock()

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Each failed login adds forgiveAfter to its address's penalty time, which shrinks again as time passes. Once the penalty exceeds grace,
@@ -74,15 +76,12 @@ func (f *failures) slow(ctx context.Context, from netip.Addr) bool {
 	if delay == 0 {
 		return false
 	}
-	over := make(chan struct{})
+	released := pace.NewSignal()
 	time.AfterFunc(delay, func() { // release only after the full delay, so that hanging up does not allow an earlier next guess
 		f.release(from)
-		close(over)
+		released.Raise()
 	})
-	select {
-	case <-over:
-	case <-ctx.Done():
-	}
+	pace.Await(ctx, released)
 	return true
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/users/passwords"
 	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Reasons for a failed login.
@@ -173,10 +174,8 @@ func (l *authenticator) checkOnce(
 			break
 		}
 		other := stored.(*sharedCheck)
-		select {
-		case <-ctx.Done():
+		if !pace.Await(ctx, other.done) {
 			return false, ErrBusy
-		case <-other.done:
 		}
 		if other.checked {
 			return other.right, nil

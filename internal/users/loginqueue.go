@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"runtime/metrics"
@@ -28,8 +29,8 @@ type line struct {
 	waiting []ticket
 }
 
-// ticket receives true when the login gets a permit, and false when it is evicted from a full queue. Its capacity is 1.
-type ticket chan bool
+// ticket receives nil when the login gets a permit, and ErrBusy when it is evicted from a full queue. Its capacity is 1.
+type ticket chan error
 
 func newLoginQueue(permits int) *loginQueue {
 	return &loginQueue{free: permits, lines: map[netip.Addr]*line{}}
@@ -43,11 +44,8 @@ func (r *loginQueue) enter(ctx context.Context, from netip.Addr, limit int) erro
 		return err
 	}
 	select {
-	case ok := <-t:
-		if !ok {
-			return ErrBusy
-		}
-		return nil
+	case err := <-t:
+		return err
 	case <-ctx.Done():
 		r.giveUp(t, from)
 		return ErrBusy
@@ -58,10 +56,7 @@ func (r *loginQueue) enter(ctx context.Context, from netip.Addr, limit int) erro
 func (r *loginQueue) enqueue(from netip.Addr, limit int) (ticket, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l := r.lines[from]
-	if l == nil {
-		l = &line{}
-	}
+	l := cmp.Or(r.lines[from], &line{})
 	if l.queued >= limit || r.queued >= maxQueued && !r.makeRoom(l) {
 		return nil, ErrBusy
 	}
@@ -79,18 +74,18 @@ func (r *loginQueue) enqueue(from netip.Addr, limit int) (ticket, error) {
 
 // makeRoom removes the last login of the longest line, if that line is longer than the given one.
 func (r *loginQueue) makeRoom(than *line) bool {
-	var longest *line
+	longest := than
 	var from netip.Addr
 	for addr, l := range r.lines {
-		if longest == nil || len(l.waiting) > len(longest.waiting) {
+		if len(l.waiting) > len(longest.waiting) {
 			longest, from = l, addr
 		}
 	}
-	if longest == nil || len(longest.waiting) <= len(than.waiting) {
+	if longest == than {
 		return false
 	}
 	last := longest.waiting[len(longest.waiting)-1]
-	last <- false
+	last <- ErrBusy
 	r.remove(last, from)
 	return true
 }
@@ -104,7 +99,7 @@ func (r *loginQueue) grantPermits() {
 			r.order = append(r.order, l)
 		}
 		r.free--
-		next <- true
+		next <- nil
 	}
 }
 
@@ -130,8 +125,8 @@ func (r *loginQueue) giveUp(t ticket, from netip.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	select {
-	case ok := <-t:
-		if ok {
+	case err := <-t:
+		if err == nil {
 			r.free++
 			r.uncount(from)
 			r.grantPermits()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Vertex is the record of an event. The Recorder keeps changing it, so others must use Recorder.Read. It refers to no other
@@ -40,10 +41,7 @@ func (r *Recorder) newVertex(e *event.Event, seen time.Time) *Vertex {
 
 // nameParents fills in Parents, on a copy of a vertex. It is done late because most vertices are never read.
 func (v *Vertex) nameParents() {
-	v.Parents = make([]Ref, len(v.parents))
-	for i, p := range v.parents {
-		v.Parents[i] = Ref{v.numbers.of(p.Creator), p.Seq}
-	}
+	v.Parents = container.Map(v.parents, func(p event.Parent) Ref { return Ref{v.numbers.of(p.Creator), p.Seq} })
 }
 
 func (v *Vertex) addMessages(results []replica.Result) {

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // acl is the content of an ACL file. It is immutable.
@@ -100,35 +102,30 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 		own = cmp.Or(a.users[user], &rights{})
 	}
 	list := []users.Rule{}
-	add := func(rules []users.Rule, fill func(string) string) {
-		for _, r := range rules {
-			filled := r
-			filled.Filter = fill(r.Filter)
-			if r.Allow && strings.HasPrefix(filled.Filter, "$") && !strings.HasPrefix(r.Filter, "$") {
-				continue // a name must not give access to the system's topics
-			}
-			if literal(&filled) {
-				list = append(list, filled)
-			} else if !r.Allow && !topic.ValidFilter(filled.Filter) { // filling in a name has made the filter too long or too deep
-				list = append(list, denyAll)
-			}
+	add := func(r users.Rule, filled string) {
+		if r.Allow && strings.HasPrefix(filled, "$") && !strings.HasPrefix(r.Filter, "$") {
+			return // a name must not give access to the system's topics
+		}
+		r.Filter = filled
+		if literal(&r) {
+			list = append(list, r)
+		} else if !r.Allow && !topic.ValidFilter(r.Filter) { // filling in a name has made the filter too long or too deep
+			list = append(list, denyAll)
 		}
 	}
-	asIs := func(filter string) string { return filter }
-	add(own.denied, asIs)
-	add(own.allowed, asIs)
+	for _, r := range slices.Concat(own.denied, own.allowed) {
+		add(r, r.Filter)
+	}
 	if strings.ContainsAny(user+client, "+#") && len(a.patterns.denied)+len(a.patterns.allowed) > 0 {
 		return append(list, denyAll) // such names could widen a pattern
 	}
 	names := strings.NewReplacer("%c", client, "%u", user)
-	for _, rules := range [][]users.Rule{a.patterns.denied, a.patterns.allowed} {
-		for _, r := range rules {
-			if r.Allow && v == Version21 && !fillsWholeLevels(r.Filter, user, client) {
-				continue
-			}
-			if user != "" || !strings.Contains(r.Filter, "%u") {
-				add([]users.Rule{r}, names.Replace)
-			}
+	for _, r := range slices.Concat(a.patterns.denied, a.patterns.allowed) {
+		if r.Allow && v == Version21 && !fillsWholeLevels(r.Filter, user, client) {
+			continue
+		}
+		if user != "" || !strings.Contains(r.Filter, "%u") {
+			add(r, names.Replace(r.Filter))
 		}
 	}
 	return list
@@ -152,12 +149,7 @@ func hasPlaceholder(s string) bool { return strings.Contains(s, "%u") || strings
 
 // partial returns the first allowing pattern in which a placeholder is only part of a topic level, or "".
 func (a *acl) partial() string {
-	for _, r := range a.patterns.allowed {
-		if !fillsWholeLevels(r.Filter, "user", "client") {
-			return r.Filter
-		}
-	}
-	return ""
+	return container.Find(a.patterns.allowed, func(r users.Rule) bool { return !fillsWholeLevels(r.Filter, "user", "client") }).Filter
 }
 
 // literal prepares a rule whose placeholders have been filled in, and reports whether the rule should be kept. If the filter still contains

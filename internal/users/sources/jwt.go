@@ -46,6 +46,8 @@ type jwtSource struct {
 // keyring finds the keys that may have signed a token. An error means that the keys are not available.
 type keyring interface {
 	find(ctx context.Context, algorithm, id string) ([]jwt.VerificationKey, error)
+	refreshError() error // why the last request for the keys failed, or nil
+	Close()
 }
 
 // An HMAC secret of fewer than shortSecret bytes may be found by brute force from any one token [RFC 7518, section 3.2].
@@ -93,22 +95,7 @@ func (t *table) keyring(c *jwtTable) (keyring, error) {
 }
 
 // Close closes idle connections.
-func (j *jwtSource) Close() {
-	if set, ok := j.keys.(*keySet); ok {
-		set.Close()
-	}
-}
-
-// refreshError returns why the last request for the keys failed, or nil.
-func (j *jwtSource) refreshError() error {
-	set, ok := j.keys.(*keySet)
-	if !ok {
-		return nil
-	}
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	return set.problem
-}
+func (j *jwtSource) Close() { j.keys.Close() }
 
 // Ask implements Source. A password that is not a token signed by one of the keys gives ErrUnknown, since another source may accept it.
 func (j *jwtSource) Ask(ctx context.Context, l *Login) (*Grant, error) {

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // key verifies tokens. The key's type determines the algorithms that it may be used with, whatever algorithm a token names.
@@ -103,6 +104,9 @@ func (f fixedKeys) find(_ context.Context, algorithm, id string) (all []jwt.Veri
 	}
 	return all, nil
 }
+
+func (fixedKeys) refreshError() error { return nil }
+func (fixedKeys) Close()              {}
 
 // parseKeySet reads a JSON Web Key Set [RFC 7517]. It leaves out symmetric keys and keys that cannot verify signatures, and returns in
 // leftOut the reason for each.
@@ -233,10 +237,8 @@ func (s *keySet) find(ctx context.Context, algorithm, id string) ([]jwt.Verifica
 	if !due {
 		return found, err
 	}
-	select {
-	case <-s.fetches.DoChan("", func() (any, error) { s.fetch(context.WithoutCancel(ctx)); return nil, nil }):
-	case <-ctx.Done():
-	}
+	fetched := s.fetches.DoChan("", func() (any, error) { s.fetch(context.WithoutCancel(ctx)); return nil, nil })
+	pace.Await(ctx, fetched)
 	found, _, err = s.cached(ctx, algorithm, id)
 	return found, err
 }
@@ -255,6 +257,13 @@ func (s *keySet) cached(ctx context.Context, algorithm, id string) (found []jwt.
 		return nil, due, s.problem
 	}
 	return nil, due, errors.New("the key set has not arrived in time")
+}
+
+// refreshError implements keyring.
+func (s *keySet) refreshError() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.problem
 }
 
 // fetch requests the key set once. It continues if the client that started it disconnects, since other clients may wait for it too.

@@ -70,7 +70,7 @@ func (m *managed) status() Status {
 	if p := m.problem.Load(); p != nil {
 		s.Failing, s.Problem = true, *p
 	} else if j, ok := m.source.(*jwtSource); ok {
-		if err := j.refreshError(); err != nil { // the source still answers, using the old keys
+		if err := j.keys.refreshError(); err != nil { // the source still answers, using the old keys
 			s.Failing, s.Problem = true, err.Error()
 		}
 	}

@@ -168,16 +168,13 @@ type HashAlgorithm struct {
 
 func (h *HashAlgorithm) read(t *table) (a passwords.Algorithm, err error) {
 	a = passwords.Algorithm{Name: h.Name, SaltFirst: h.SaltPosition != "suffix", Unsalted: h.SaltPosition == "disable", Iterations: h.Iterations}
-	switch h.SaltPosition {
-	case "", "prefix", "suffix", "disable":
-	default:
+	if !slices.Contains([]string{"", "prefix", "suffix", "disable"}, h.SaltPosition) {
 		return a, errors.New("salt-position is neither prefix, suffix nor disable")
 	}
 	if h.Name == "pbkdf2" {
 		a.Name += "-" + h.MacFun
 	}
-	switch a.Name {
-	case "sha", "pbkdf2-sha":
+	if a.Name == "sha" || a.Name == "pbkdf2-sha" {
 		a.Name += "1"
 	}
 	if h.Key != nil {
