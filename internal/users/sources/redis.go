@@ -120,7 +120,7 @@ func (r *redisDatabase) user(ctx context.Context, l *Login) (fields, error) {
 	}
 	u, err := r.layout.user(ctx, r.client, r.userKey.fill(l), l)
 	if err != nil {
-		return nil, r.table.fail("server", "%w", err)
+		return nil, r.table.fail("server", "%w", withHint(err))
 	}
 	return u, nil
 }
@@ -128,7 +128,7 @@ func (r *redisDatabase) user(ctx context.Context, l *Login) (fields, error) {
 func (r *redisDatabase) rights(ctx context.Context, l *Login) ([]fields, error) {
 	found, err := r.client.HGetAll(ctx, r.rightsKey.fill(l)).Result()
 	if err != nil {
-		return nil, r.table.fail("server", "%w", err)
+		return nil, r.table.fail("server", "%w", withHint(err))
 	}
 	var all []fields
 	for _, topic := range slices.Sorted(maps.Keys(found)) {

@@ -76,7 +76,7 @@ func TestRedis(t *testing.T) {
 		}
 	}
 	for _, test := range []struct{ keys, user, want string }{
-		{emqx + "\ntls = true\nserver = '" + encrypted + "'", "alice", "source: server: tls: failed to verify certificate"},
+		{emqx + "\ntls = true\nserver = '" + encrypted + "'", "alice", "source: server: tls: failed to verify certificate: x509: certificate signed by unknown authority; see ca-file"},
 		{emqx + "\ndatabase = 99", "alice", "source: server: ERR DB index is out of range"},
 		{emqx, "text", "source: server: WRONGTYPE"},
 		{emqx, "huge", "source: server: the answer has more than 1048576 bytes"},
