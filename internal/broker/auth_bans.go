@@ -92,7 +92,7 @@ func (d *dispatcher) closeBanned() {
 		}
 	}
 	if closed > 0 {
-		d.broker.counters.bannedConnections.Add(uint64(closed))
+		d.broker.counters.BannedConnections.Add(uint64(closed))
 		d.broker.config.Log.Info("connections closed by a ban", zap.Int("connections", closed))
 	}
 }

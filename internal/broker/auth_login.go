@@ -88,7 +88,7 @@ func (h *handshake) checkUser(p *mqtt.Connect, proven string) error {
 		return nil
 	}
 	if p.Username == "" {
-		c.broker.counters.badLogins.Add(1)
+		c.broker.counters.BadLogins.Add(1)
 		return &mqtt.Error{Code: mqtt.NotAuthorized}
 	}
 	return h.applyGrant(c.callLoginHook(c.broker.checkPassword, patience, c.attempt(p, "")))
@@ -213,7 +213,7 @@ func (c *client) callLoginHook(hook func(context.Context, *Attempt) (*Grant, err
 		refusal = &mqtt.Error{Code: mqtt.BadUserNameOrPassword}
 	}
 	if offences[refusal.Code] {
-		c.broker.counters.badLogins.Add(1)
+		c.broker.counters.BadLogins.Add(1)
 	}
 	return nil, refusal
 }
@@ -270,6 +270,6 @@ func (c *client) expireAt(at time.Time) {
 // expel disconnects a client whose login or permission is no longer valid.
 func (c *client) expel(reason mqtt.ReasonCode) {
 	if c.close(reason) {
-		c.broker.counters.expelled.Add(1)
+		c.broker.counters.Expelled.Add(1)
 	}
 }

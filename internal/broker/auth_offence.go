@@ -30,7 +30,7 @@ func (c *client) reportOffence(offence bool) {
 	}
 	for _, other := range c.broker.conns.all() {
 		if !other.outbox.isConnected() && c.broker.config.Watch.Banned(other.address) && other.close(0) {
-			c.broker.counters.bannedConnections.Add(1)
+			c.broker.counters.BannedConnections.Add(1)
 		}
 	}
 }

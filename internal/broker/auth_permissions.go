@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Authorizer decides what a client may do, based on its user name and its client id.
@@ -62,7 +63,7 @@ func (c *client) mayGet(m *replica.Message, queue string) bool {
 	if (!c.checkDeliveries.Load() || c.standing().rights.MayTake(c.user, c.id, queue, m.Topic)) && c.mayReceiveOriginal(m.Topic, m.Properties) {
 		return true
 	}
-	c.broker.counters.deniedDeliveries.Add(1)
+	c.broker.counters.DeniedDeliveries.Add(1)
 	return false
 }
 
@@ -83,12 +84,7 @@ func (b *Broker) UsersChanged() {
 
 // followUsers removes clients from the shared subscriptions that they may no longer have, after each UsersChanged, until ctx ends.
 func (b *Broker) followUsers(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-b.usersChanged:
-		}
+	for pace.Await(ctx, b.usersChanged) {
 		for _, c := range b.conns.all() {
 			if c.outbox.isConnected() {
 				c.leaveGroups()
@@ -152,7 +148,7 @@ func (c *client) mayReceive(name string, properties []byte) bool {
 	if (!c.checkDeliveries.Load() || c.standing().rights.MayReceive(c.user, c.id, name)) && c.mayReceiveOriginal(name, properties) {
 		return true
 	}
-	c.broker.counters.deniedDeliveries.Add(1)
+	c.broker.counters.DeniedDeliveries.Add(1)
 	return false
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/quota"
 	"github.com/foxmq/foxmq/internal/broker/throttle"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -29,6 +30,7 @@ type Broker struct {
 	limits     atomic.Pointer[Config] // config with the changes of SetLimits
 	refusals   *zap.Logger            // logs refusals, with a rate limit
 	counters   counters
+	losses     loss.Ledger
 	bans       *ban.Table
 	started    time.Time // the time at which the broker's clock starts; see elapsed
 	numbers    atomic.Uint64
@@ -70,7 +72,7 @@ func New(config Config) (*Broker, error) {
 	b.calls = hookcall.NewWatcher(config.Readers)
 	b.queued.limit, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*sharedBody{}
 	b.proof.wanted, b.proof.untold = pace.NewSignal(), map[*claim]*client{}
-	b.counters.losses.Observe = config.Hooks.Dropped
+	b.losses.Observe = config.Hooks.Dropped
 	b.limits.Store(&b.config)
 	b.shares = quota.NewLedger(b.poolState)
 	b.userQuotas = quota.NewUsers(b.shares, b.limitsOf)
@@ -144,7 +146,7 @@ func (b *Broker) accept(ctx context.Context, l net.Listener) error {
 func (b *Broker) Handle(conn net.Conn) {
 	c := newClient(b, conn)
 	if b.bans.Matches("", "", c.address) {
-		b.counters.bannedConnections.Add(1)
+		b.counters.BannedConnections.Add(1)
 		conn.Close()
 		return
 	}

@@ -25,7 +25,7 @@ func (b *Broker) enter(c *client) bool {
 	b.conns.mu.Lock()
 	defer b.conns.mu.Unlock()
 	if b.conns.stopping || len(b.conns.open) >= c.initialLimits.MaxConnections && c.program == nil && !b.evictOne() {
-		b.counters.refusedConnections.Add(1)
+		b.counters.RefusedConnections.Add(1)
 		if !b.conns.stopping {
 			c.logRefusal("connection refused: connection limit reached", zap.Int("max_connections", c.initialLimits.MaxConnections))
 		}
@@ -36,7 +36,7 @@ func (b *Broker) enter(c *client) bool {
 		b.conns.evictable[c] = c.since + int64(evictAfter)
 	}
 	b.clients.Add(1)
-	b.counters.connections.Add(1)
+	b.counters.Connections.Add(1)
 	return true
 }
 
@@ -48,7 +48,7 @@ func (b *Broker) leave(c *client) {
 		delete(b.conns.newest, c.id)
 	}
 	b.conns.mu.Unlock()
-	b.counters.connections.Add(-1)
+	b.counters.Connections.Add(-1)
 	b.clients.Done()
 }
 

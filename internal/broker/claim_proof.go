@@ -110,6 +110,6 @@ func (c *client) closeUnproven() bool {
 	if all == nil || all.held.Load() == 0 || c.broker.proof.newerThan(proofLasts) || !c.close(mqtt.ServerBusy) {
 		return false
 	}
-	c.broker.counters.unproven.Add(1)
+	c.broker.counters.Unproven.Add(1)
 	return true
 }

@@ -119,7 +119,7 @@ func (c *client) serve() {
 		return
 	}
 	c.served = true
-	c.broker.counters.clients.Add(1)
+	c.broker.counters.Clients.Add(1)
 	c.log("client connected")
 	c.observer.connected()
 	c.source.AllowRest()
@@ -143,7 +143,7 @@ func (c *client) cleanUp(err error) {
 	defer c.cancel()
 	if c.served {
 		c.reportOffence(c.isOffence(err))
-		c.broker.counters.clients.Add(-1)
+		c.broker.counters.Clients.Add(-1)
 	}
 	c.expireAt(time.Time{})
 	c.source.Turn.End()

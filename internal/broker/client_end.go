@@ -116,13 +116,13 @@ func (c *client) reason(err error) mqtt.ReasonCode {
 	case errors.Is(err, errUnavailable):
 		return mqtt.ServerBusy
 	case errors.Is(err, errTooFast):
-		counters.tooFast.Add(1)
+		counters.TooFast.Add(1)
 		return mqtt.MessageRateTooHigh
 	case isProtocol:
-		counters.protocol.Add(1)
+		counters.Protocol.Add(1)
 		return protocol.Code
 	case errors.Is(err, os.ErrDeadlineExceeded) && c.ctx.Err() == nil:
-		counters.keepAlive.Add(1)
+		counters.KeepAlive.Add(1)
 		return mqtt.KeepAliveTimeout
 	default:
 		return 0

@@ -122,7 +122,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return errBarred
 	}
 	if c.broker.isBanned(c) || c.broker.config.Watch.Banned(c.address) {
-		c.broker.counters.bannedConnects.Add(1)
+		c.broker.counters.BannedConnects.Add(1)
 		return &mqtt.Error{Code: mqtt.Banned}
 	}
 	if err := h.redirect(); err != nil {
@@ -149,7 +149,7 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 	m.Direct = c.broker.isDirect(m.Topic)
 	switch {
 	case !c.checkTopicName(m.Topic, false):
-		c.broker.counters.refusedTopics.Add(1)
+		c.broker.counters.RefusedTopics.Add(1)
 		return benignError{&mqtt.Error{Code: mqtt.TopicNameInvalid}}
 	case !c.mayPublish(m.Topic, m.QoS, m.Retain, false):
 		if c.dropsWill(p) {
@@ -158,7 +158,7 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		}
 		return benignError{&mqtt.Error{Code: mqtt.NotAuthorized, Detail: "the will's topic is not permitted"}}
 	case !mqtt.FitsPayload(w.Forward, w.Payload):
-		c.broker.counters.invalidPayloads.Add(1)
+		c.broker.counters.InvalidPayloads.Add(1)
 		return &mqtt.Error{Code: mqtt.PayloadFormatInvalid}
 	}
 	own := m.Topic
@@ -201,7 +201,7 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 // refuse answers CONNECT with the error's reason code and starts to close the connection. It sends no answer if Config.Silent is
 // on, the protocol is unknown, the answer exceeds the client's Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
 func (c *client) refuse(err error) {
-	c.broker.counters.refusedConnects.Add(1)
+	c.broker.counters.RefusedConnects.Add(1)
 	c.broker.conns.markEvictable(c, 0)
 	if !hasGone(err) {
 		c.logRefusal("connection refused", zap.Error(err))
@@ -328,7 +328,7 @@ func (c *client) dropsWill(p *mqtt.Connect) bool {
 	if l, ok := c.first.login.(willDropper); !ok || !l.DropsDeniedWill() {
 		return false
 	}
-	c.broker.counters.deniedPublishes.Add(1)
+	c.broker.counters.DeniedPublishes.Add(1)
 	c.logRefusal("will dropped, the topic is not permitted", zap.String("topic", logging.Without(p.Will.Topic, string(p.Password))))
 	return true
 }

@@ -73,7 +73,7 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 		case <-poll:
 		case <-timeout:
 			if !pace.Closed(h.admitted) {
-				c.broker.counters.connectTimeouts.Add(1)
+				c.broker.counters.ConnectTimeouts.Add(1)
 				c.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})
 			}
 		}

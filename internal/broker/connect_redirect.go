@@ -20,7 +20,7 @@ func (h *handshake) redirect() error {
 	if !leave {
 		return nil
 	}
-	c.broker.counters.redirected.Add(1)
+	c.broker.counters.Redirected.Add(1)
 	if c.outbox.fits(len((&mqtt.Connack{ServerReference: reference}).Append(nil, c.version))) {
 		h.reference = reference
 	}
@@ -37,7 +37,7 @@ func (b *Broker) Shed(most int, redirect Redirect) (stay int) {
 		if most > 0 {
 			if reference, leave := redirect(c.version == mqtt.V5); leave {
 				c.outbox.disconnect(mqtt.Disconnect{Code: mqtt.UseAnotherServer, ServerReference: reference})
-				b.counters.redirected.Add(1)
+				b.counters.Redirected.Add(1)
 				most--
 				continue
 			}

@@ -180,7 +180,7 @@ func (d *dispatcher) closeEnded(e *replica.Effect, reason mqtt.ReasonCode) {
 	}
 	c.endedInStream.Store(true)
 	if c.close(reason) && e.Kind == replica.Superseded {
-		d.broker.counters.superseded.Add(1)
+		d.broker.counters.Superseded.Add(1)
 	}
 }
 
@@ -189,18 +189,18 @@ func (d *dispatcher) closeEnded(e *replica.Effect, reason mqtt.ReasonCode) {
 func (d *dispatcher) admit(c *client, stored *replica.Session) {
 	switch {
 	case d.broker.isBanned(c):
-		d.broker.counters.bannedConnects.Add(1)
+		d.broker.counters.BannedConnects.Add(1)
 		c.refuse(&mqtt.Error{Code: mqtt.Banned})
 		return
 	case c.standing().revoked(), c.isBarred(c.user):
-		d.broker.counters.expelled.Add(1)
+		d.broker.counters.Expelled.Add(1)
 		c.refuse(&mqtt.Error{Code: mqtt.NotAuthorized})
 		return
 	case !c.outbox.admit(stored, d.resume(c, stored)):
 		return
 	}
 	if old := d.byID[c.id]; old != nil && old.close(mqtt.SessionTakenOver) {
-		d.broker.counters.superseded.Add(1)
+		d.broker.counters.Superseded.Add(1)
 	}
 	d.byID[c.id] = c
 	if stored != nil && stored.Reads {
@@ -221,7 +221,7 @@ func (b *Broker) admitUnordered(c *client, cmd *replica.Connect) {
 
 // refused answers a publish for which the state machine had no room.
 func (d *dispatcher) refused(c *client, r *replica.Result) {
-	d.broker.counters.refusedPublishes.Add(1)
+	d.broker.counters.RefusedPublishes.Add(1)
 	switch {
 	case c.version != mqtt.V5:
 		c.close(0)

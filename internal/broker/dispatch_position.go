@@ -89,7 +89,7 @@ func (c *client) refuseWithoutPositions(q *request, p *mqtt.Subscribe) error {
 	for _, i := range q.ordered {
 		q.codes[i] = mqtt.ImplementationSpecificError
 	}
-	c.broker.counters.refusedFilters.Add(uint64(len(q.ordered)))
+	c.broker.counters.RefusedFilters.Add(uint64(len(q.ordered)))
 	c.logRefusal("subscription refused: foxmq-order needs a higher machine level", zap.String("filter", p.Subscriptions[q.ordered[0]].Filter))
 	q.ordered = nil
 	return nil

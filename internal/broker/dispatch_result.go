@@ -79,7 +79,7 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 	}
 	o, answer := &s.client.outbox, &mqtt.Pubcomp{PacketID: r.Token.PacketID}
 	if r.Outcome == replica.Unknown {
-		d.broker.counters.unknownAcks.Add(1)
+		d.broker.counters.UnknownAcks.Add(1)
 		answer.Code = mqtt.PacketIdentifierNotFound
 	}
 	o.whileConnected(func() { _ = o.session.Release(answer.PacketID) }) // fails if the PUBLISH came on an earlier connection

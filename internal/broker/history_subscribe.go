@@ -93,7 +93,7 @@ func (q *request) wantHistory(p *mqtt.Subscribe) {
 		}
 		if err != nil {
 			q.codes[i], q.explanation = mqtt.ImplementationSpecificError, explain(err)
-			c.broker.counters.refusedFilters.Add(1)
+			c.broker.counters.RefusedFilters.Add(1)
 			c.logRefusal("subscription to the history refused", zap.Error(err))
 		} else {
 			c.gapless.Store(true)
@@ -200,7 +200,7 @@ func (d *dispatcher) subscribeHistory(q *request, p *mqtt.Subscribe, index int) 
 	case live || q.from == nil:
 		return false
 	case len(r.reading) == replica.MaxBehind || len(r.reading)+len(r.subscriptions) >= d.broker.limits.Load().MaxSubscriptions:
-		d.broker.counters.refusedFilters.Add(1)
+		d.broker.counters.RefusedFilters.Add(1)
 		q.codes[index] = mqtt.QuotaExceeded
 		return true
 	default:

@@ -140,7 +140,7 @@ func (u *publisher) refusedByHook(token replica.Token, err error) error {
 	if err != nil {
 		return err
 	}
-	u.client.broker.counters.deniedPublishes.Add(1)
+	u.client.broker.counters.DeniedPublishes.Add(1)
 	return u.deny(token, code)
 }
 
@@ -150,7 +150,7 @@ func (c *client) applySubscribeHook(s *mqtt.Subscription) (mqtt.ReasonCode, erro
 	if err == nil {
 		return mqtt.ReasonCode(s.QoS), nil
 	}
-	c.broker.counters.deniedSubscriptions.Add(1)
+	c.broker.counters.DeniedSubscriptions.Add(1)
 	return refusalOf(err, subscribeRefusals)
 }
 

@@ -80,9 +80,7 @@ func (o *observer) answered(q *request) {
 // awaitRoom blocks while too many events are pending, until ctx ends.
 func (o *observer) awaitRoom(ctx context.Context) {
 	for o.add() {
-		select {
-		case <-o.room:
-		case <-ctx.Done():
+		if !pace.Await(ctx, o.room) {
 			return
 		}
 	}

@@ -131,7 +131,7 @@ func (h *handshake) openQuota() error {
 	c.ReleasePacket(0) // CONNECT was charged to the account for connections without a user
 	var ok bool
 	if c.userQuota, ok = b.userQuotas.Enter(user, c.shownUser(), c.id, h.granted); !ok {
-		b.counters.crowdedUsers.Add(1)
+		b.counters.CrowdedUsers.Add(1)
 		return &mqtt.Error{Code: mqtt.QuotaExceeded}
 	}
 	if c.program != nil {
@@ -145,7 +145,7 @@ func (h *handshake) openQuota() error {
 		b.conns.replacesOwn(c) && c.account().TakeBelow(quota.PoolConnections, 1, limit-b.reservedConnections(limit)/2) {
 		return nil
 	}
-	b.counters.crowdedUsers.Add(1)
+	b.counters.CrowdedUsers.Add(1)
 	c.recordShareRefusal(quota.PoolConnections)
 	b.userQuotas.Leave(c.userQuota, c.id)
 	c.userQuota = nil

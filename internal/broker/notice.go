@@ -52,7 +52,7 @@ func (c *client) noticeEntry(m *replica.Message, ids []uint32) (e session.Entry[
 	if e.Retain = m.Retain; c.outbox.fitsEntry(&e) {
 		return e, true
 	}
-	c.broker.counters.oversized.Add(1)
+	c.broker.counters.Oversized.Add(1)
 	c.close(mqtt.PacketTooLarge)
 	return e, false
 }
@@ -109,7 +109,7 @@ func (q *request) refuse(index int, why error) {
 
 // refusal counts and explains the refusal of a subscription, and returns its code.
 func (q *request) refusal(code mqtt.ReasonCode, why error) mqtt.ReasonCode {
-	q.client.broker.counters.refusedFilters.Add(1)
+	q.client.broker.counters.RefusedFilters.Add(1)
 	q.client.logRefusal("subscription refused", zap.Error(why))
 	q.explanation = explain(why)
 	return code

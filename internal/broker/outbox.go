@@ -87,7 +87,7 @@ func (o *outbox) sendControl(p mqtt.Packet) { o.sendOrClose(p, true) }
 // answer [MQTT-3.1.2-24].
 func (o *outbox) sendOrClose(p mqtt.Packet, now bool) {
 	if !o.queueControl(p, now) {
-		o.client.broker.counters.oversized.Add(1)
+		o.client.broker.counters.Oversized.Add(1)
 		o.client.close(mqtt.PacketTooLarge)
 	}
 }

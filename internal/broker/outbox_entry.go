@@ -80,7 +80,7 @@ func (o *outbox) push(e *session.Entry[outgoing]) {
 	}
 	switch verdict {
 	case session.Dropped:
-		c.broker.counters.queueDropped.Add(1)
+		c.broker.counters.QueueDropped.Add(1)
 		c.dropped.Add(1)
 		c.recordLostEntry(loss.ClientSlow, e)
 		e.Message.trace().Mark(trace.Dropped, "the queue is full")
@@ -135,7 +135,7 @@ func (o *outbox) withholds(e *session.Entry[outgoing], index uint64, queue strin
 	if c.maxPacket == 0 || o.fitsEntry(e) {
 		return 0, false
 	}
-	c.broker.counters.oversized.Add(1)
+	c.broker.counters.Oversized.Add(1)
 	e.Message.trace().Mark(trace.Dropped, "it exceeds the client's Maximum Packet Size")
 	return loss.TooLarge, true
 }

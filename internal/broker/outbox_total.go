@@ -67,7 +67,7 @@ func (t *queueTotal) admit(c *client, held int, e *session.Entry[outgoing]) (ok,
 	if short {
 		return more <= largeMessage || taken <= t.limit, true
 	}
-	return size <= half/max(1, c.broker.counters.clients.Load()) && taken+more <= t.limit, true
+	return size <= half/max(1, c.broker.counters.Clients.Load()) && taken+more <= t.limit, true
 }
 
 // take counts an entry that has been queued for the client.
@@ -93,7 +93,7 @@ func (o *outbox) enter(e *session.Entry[outgoing]) session.Verdict {
 	if held := o.session.Bytes() + o.leaving; !e.Free && !total.hasPlenty(held, e.Size) {
 		switch ok, overdraft := total.admit(c, held, e); {
 		case !ok:
-			c.broker.counters.queueTotalFull.Add(1)
+			c.broker.counters.QueueTotalFull.Add(1)
 			return e.Refusal()
 		case overdraft:
 			e = overdrawn(*e)
@@ -120,7 +120,7 @@ func (t *queueTotal) countRetained(c *client, e *session.Entry[outgoing]) bool {
 	e.Message.body = b
 	ok, overdraft := t.admit(c, 0, e)
 	if !ok {
-		c.broker.counters.queueTotalFull.Add(1)
+		c.broker.counters.QueueTotalFull.Add(1)
 		return false
 	}
 	if overdraft {

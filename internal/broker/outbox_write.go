@@ -127,7 +127,7 @@ func (o *outbox) send(out *output) error {
 		s := &out.batch[i]
 		switch {
 		case s.Expired:
-			c.broker.counters.expired.Add(1)
+			c.broker.counters.Expired.Add(1)
 			if !s.Withheld {
 				c.recordLostEntry(loss.MessageExpired, &s.Entry)
 			}
@@ -159,7 +159,7 @@ func (o *outbox) send(out *output) error {
 			}
 		}
 	}
-	c.broker.counters.delivered.Add(sent)
+	c.broker.counters.Delivered.Add(sent)
 	c.sent.add(sent, out.now)
 	if err := o.flush(out, nil); err != nil {
 		return err
@@ -178,7 +178,7 @@ func (o *outbox) written(batch []session.Sending[outgoing]) {
 		return
 	}
 	b := o.client.broker
-	now, waits := b.elapsed(), b.counters.deliveryLatency.Batch()
+	now, waits := b.elapsed(), b.counters.DeliveryLatency.Batch()
 	for i := range batch {
 		s := &batch[i]
 		s.Message.trace().Mark(trace.Written, "")
@@ -203,7 +203,7 @@ func (o *outbox) writeAll(rest []byte) error {
 	for len(rest) > 0 {
 		piece := rest[:min(len(rest), 4*writeBuffer)]
 		n, err := o.writePiece(piece)
-		o.client.broker.counters.bytesSent.Add(uint64(n))
+		o.client.broker.counters.BytesSent.Add(uint64(n))
 		o.client.sent.bytes.Add(uint64(n))
 		if err != nil {
 			return err

@@ -63,7 +63,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 	if c.ctx.Err() != nil { // the connection may have been closed while this goroutine waited to be allowed to run
 		return errClosing
 	}
-	c.broker.counters.received.Add(1)
+	c.broker.counters.Received.Add(1)
 	c.received.messages.Add(1)
 	if err := u.limitRate(p); err != nil {
 		return err
@@ -96,14 +96,14 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 		in.Once, in.verdict.reason = "", bad.Error() // clear Once, so that a bad value is refused even in a repeated publish
 		return u.refuseInstructed(token, mqtt.ImplementationSpecificError)
 	case !c.checkTopicName(p.Topic, p.Retain && len(p.Payload) == 0):
-		counters.refusedTopics.Add(1)
+		counters.RefusedTopics.Add(1)
 		return u.refuse(token, mqtt.TopicNameInvalid)
 	case !c.mayPublish(p.Topic, p.QoS, p.Retain, len(p.Payload) == 0):
-		counters.deniedPublishes.Add(1)
+		counters.DeniedPublishes.Add(1)
 		c.logRefusal("publish denied, the topic is not permitted", zap.String("topic", p.Topic))
 		return u.deny(token, mqtt.NotAuthorized)
 	case !mqtt.FitsPayload(p.Forward, p.Payload):
-		counters.invalidPayloads.Add(1)
+		counters.InvalidPayloads.Add(1)
 		return u.refuse(token, mqtt.PayloadFormatInvalid)
 	}
 	return u.submit(p, direct, token)
@@ -322,7 +322,7 @@ func (c *client) ForgetMessage() {
 // answerUnadmitted answers a publish that Config.Admit keeps out of the stream.
 func (u *publisher) answerUnadmitted(token replica.Token, code mqtt.ReasonCode) error {
 	if code != mqtt.Success {
-		u.client.broker.counters.refusedPublishes.Add(1)
+		u.client.broker.counters.RefusedPublishes.Add(1)
 		return u.refuse(token, code)
 	}
 	u.client.outbox.answer(token, u.notOrdered(token, code))

@@ -141,7 +141,7 @@ func (u *publisher) refuseInstructed(token replica.Token, code mqtt.ReasonCode) 
 	c, in := u.client, instructedBy(token)
 	c.logRefusal("publish refused", zap.String("reason", in.verdict.reason))
 	if code == mqtt.NotAuthorized {
-		c.broker.counters.deniedPublishes.Add(1)
+		c.broker.counters.DeniedPublishes.Add(1)
 		return u.deny(token, code)
 	}
 	if !getsAnswer(token) {

@@ -109,7 +109,7 @@ func (c *client) giveUpOn(p postponed) {
 		c.announced.Store(false)
 	case !p.deadline.IsZero():
 		c.publisher.countResult()
-		c.broker.counters.refusedPublishes.Add(1)
+		c.broker.counters.RefusedPublishes.Add(1)
 		c.outbox.answer(p.token, c.publisher.reportUnordered(p.token, mqtt.QuotaExceeded))
 	}
 }

@@ -70,7 +70,7 @@ func (u *publisher) limitRate(p *mqtt.Publish) error {
 	}
 	if u.throttledSince == 0 {
 		u.throttledSince = now
-		c.broker.counters.heldUp.Add(1)
+		c.broker.counters.HeldUp.Add(1)
 	}
 	if wait > longest {
 		return errTooFast

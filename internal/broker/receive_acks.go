@@ -52,7 +52,7 @@ func (o *outbox) applyAck(take func(*session.Session[outgoing]) error) error {
 	o.client.input.acked = true
 	switch {
 	case errors.Is(err, session.ErrUnknownID):
-		o.client.broker.counters.unknownAcks.Add(1)
+		o.client.broker.counters.UnknownAcks.Add(1)
 	case errors.Is(err, session.ErrWrongAck):
 		return &mqtt.Error{Code: mqtt.ProtocolError}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Losses returns the node's record of acknowledged messages that were dropped.
-func (b *Broker) Losses() *loss.Ledger { return &b.counters.losses }
+func (b *Broker) Losses() *loss.Ledger { return &b.losses }
 
 // recordDrops records the messages that the state machine has dropped. It uses the time of the transaction, so that a node that catches up
 // does not report old losses as new. It is not called for transactions that a node replays from its own log.
@@ -62,6 +62,6 @@ func (c *client) recordLostSession(s *session.Session[outgoing], slow bool) {
 func (c *client) closeSlow(reason mqtt.ReasonCode) {
 	c.outbox.whileConnected(func() { c.outbox.slow = true })
 	if c.close(reason) {
-		c.broker.counters.slowReaders.Add(1)
+		c.broker.counters.SlowReaders.Add(1)
 	}
 }

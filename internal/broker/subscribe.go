@@ -125,12 +125,12 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 	}
 	switch {
 	case !valid || len(s.Filter) > c.broker.limits.Load().MaxTopicLength || !c.broker.topicWithinLimits(filter):
-		c.broker.counters.refusedFilters.Add(1)
+		c.broker.counters.RefusedFilters.Add(1)
 		return mqtt.TopicFilterInvalid, nil
 	case group != "" && s.NoLocal: // [MQTT-3.8.3-4]
 		return 0, &mqtt.Error{Code: mqtt.ProtocolError, Detail: "No Local is not allowed on a shared subscription"}
 	case !permitted(s.Filter, s.QoS):
-		c.broker.counters.deniedSubscriptions.Add(1)
+		c.broker.counters.DeniedSubscriptions.Add(1)
 		c.logRefusal("subscription denied, the topic is not permitted", zap.String("filter", s.Filter))
 		return mqtt.NotAuthorized, nil
 	}
@@ -163,7 +163,7 @@ func (d *dispatcher) subscribe(q *request, p *mqtt.Subscribe, indexes []int, ind
 		s := &p.Subscriptions[i]
 		fresh, ok := d.add(c, s.Filter, q.subscription(s, p.SubscriptionID))
 		if !ok {
-			d.broker.counters.refusedFilters.Add(1)
+			d.broker.counters.RefusedFilters.Add(1)
 			q.codes[i] = mqtt.QuotaExceeded
 			continue
 		}

@@ -61,7 +61,7 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 		return nil, mqtt.TopicFilterInvalid, err
 	}
 	if !c.decide(users.Question{Subscribe: true, Topic: message.Topic, QoS: p.Subscriptions[0].QoS}).May {
-		c.broker.counters.deniedSubscriptions.Add(1)
+		c.broker.counters.DeniedSubscriptions.Add(1)
 		return nil, mqtt.NotAuthorized, errors.New("a rule denies this client the receipt")
 	}
 	issuer := c.broker.config.Receipts
@@ -71,7 +71,7 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 	c.source.Pause()
 	switch message.Payload, err = c.issueWithinShare(issuer, q); {
 	case errors.Is(err, errReceiptDenied):
-		c.broker.counters.deniedSubscriptions.Add(1)
+		c.broker.counters.DeniedSubscriptions.Add(1)
 		return nil, mqtt.NotAuthorized, err
 	case errors.Is(err, receipt.ErrTimeout):
 		return nil, mqtt.UnspecifiedError, err

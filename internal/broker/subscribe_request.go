@@ -43,7 +43,7 @@ type request struct {
 func (q *request) decided(codes []mqtt.ReasonCode) {
 	for i, index := range q.undecided[:len(codes)] {
 		if q.codes[index] = codes[i]; codes[i] >= 0x80 {
-			q.client.broker.counters.refusedFilters.Add(1)
+			q.client.broker.counters.RefusedFilters.Add(1)
 		}
 	}
 	q.undecided = q.undecided[len(codes):]

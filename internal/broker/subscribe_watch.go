@@ -129,7 +129,7 @@ func (d *dispatcher) queueUpdates(c *client, updates []update) {
 // entry returns the queue entry of an update. Ok is false if the client may not or cannot get it.
 func (u update) entry(c *client) (e session.Entry[outgoing], ok bool) {
 	if c.checkDeliveries.Load() && !c.standing().rights.MayReceive(c.user, c.id, u.topic) {
-		c.broker.counters.deniedDeliveries.Add(1)
+		c.broker.counters.DeniedDeliveries.Add(1)
 		return e, false
 	}
 	if u.value != nil && u.payload == nil {

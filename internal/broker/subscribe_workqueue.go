@@ -33,7 +33,7 @@ var (
 func (q *request) joins(filter string) bool { return q.queues && topic.IsQueue(filter) }
 
 func (q *request) refuseQueue(s *mqtt.Subscription, code mqtt.ReasonCode, why error) mqtt.ReasonCode {
-	q.client.broker.counters.refusedFilters.Add(1)
+	q.client.broker.counters.RefusedFilters.Add(1)
 	q.client.logRefusal("subscription to a queue refused", zap.Error(fmt.Errorf("%.200q: %w", s.Filter, why)))
 	q.explanation = explain(why)
 	return code
