@@ -252,6 +252,11 @@ func (s *shell) server(hold bool) string {
 	return node.Addr("admin").String()
 }
 
+type textRecord string
+
+func (r textRecord) Append(dst []byte) []byte { return append(dst, r...) }
+func (r textRecord) Size() int                { return len(r) }
+
 // fillStore makes a data directory with a checkpoint of two records between two segments of three.
 func fillStore(dir string) (err error) {
 	s, err := store.Open(store.Config{Dir: dir})
@@ -259,7 +264,7 @@ func fillStore(dir string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	if err := s.Append(store.Records([]byte("first"), []byte("second"), []byte("third")), true); err != nil {
+	if err := s.Append([]store.Record{textRecord("first"), textRecord("second"), textRecord("third")}, true); err != nil {
 		return err
 	}
 	segment, err := s.Rotate()
@@ -269,7 +274,7 @@ func fillStore(dir string) (err error) {
 	err = s.Commit(store.Checkpoint{
 		Segment: segment, Base: []byte("a base"), Changes: map[string][]byte{"a key": []byte("a value"), "b": []byte("another")},
 	})
-	return errors.Join(err, s.Append(store.Records([]byte("fourth"), []byte("fifth"), []byte("sixth")), true))
+	return errors.Join(err, s.Append([]store.Record{textRecord("fourth"), textRecord("fifth"), textRecord("sixth")}, true))
 }
 
 func (s *shell) check(err error) {

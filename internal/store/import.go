@@ -127,17 +127,17 @@ func (i *Import) commit(h header) error {
 	return nil
 }
 
-// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a new log with the given records. The old
+// Install makes the collected records the store's last checkpoint (see Checkpoint), and starts a new, empty log. The old
 // data is replaced atomically: after a crash Open finds all of the old or all of the new. After success, writes to the Store return
 // ErrInstalled; close the Import, then the Store, and open the Store again. After an error nothing has changed, and Install may be called
 // again.
-func (i *Import) Install(base, meta, proof []byte, records [][]byte) (err error) {
+func (i *Import) Install(base, meta, proof []byte) (err error) {
 	defer annotate(&err, "install a fetched checkpoint")
 	s := i.store
 	if s.installed.Load() {
 		return ErrInstalled
 	}
-	if err := i.newLog(base, records); err != nil {
+	if err := i.newLog(base); err != nil {
 		return err
 	}
 	s.stepped("log written")
@@ -161,7 +161,7 @@ func (i *Import) Install(base, meta, proof []byte, records [][]byte) (err error)
 }
 
 // newLog writes the log that replaces the old one.
-func (i *Import) newLog(base []byte, records [][]byte) error {
+func (i *Import) newLog(base []byte) error {
 	dir := filepath.Join(i.dir, nameLog)
 	if err := os.RemoveAll(dir); err != nil {
 		return err
@@ -171,9 +171,6 @@ func (i *Import) newLog(base []byte, records [][]byte) error {
 		return err
 	}
 	err = log.WriteBase(firstSegment, base)
-	if err == nil && len(records) > 0 {
-		err = log.Append(Records(records...))
-	}
 	return errors.Join(err, log.Close())
 }
 

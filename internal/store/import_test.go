@@ -46,7 +46,7 @@ func TestImportIsResumed(t *testing.T) {
 		t.Fatalf("progress after a new start %q, %d", last, n)
 	}
 	add(t, i, "08", "")
-	if err := i.Install([]byte("base"), []byte("meta"), nil, nil); err != nil {
+	if err := i.Install([]byte("base"), []byte("meta"), nil); err != nil {
 		t.Fatal(err)
 	}
 	i.Close()

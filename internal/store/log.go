@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -88,20 +87,6 @@ type Log struct {
 type Record interface {
 	Append(dst []byte) []byte // appends the record's bytes
 	Size() int                // approximate number of bytes
-}
-
-// Bytes is a Record of the given bytes.
-type Bytes []byte
-
-// Append implements Record.
-func (b Bytes) Append(dst []byte) []byte { return append(dst, b...) }
-
-// Size implements Record.
-func (b Bytes) Size() int { return len(b) }
-
-// Records converts byte slices to records.
-func Records(list ...[]byte) []Record {
-	return container.Map(list, func(b []byte) Record { return Bytes(b) })
 }
 
 // Append writes a batch of records with one write. Each must have 1 byte to 18 MiB. After an error none of the batch is in the log, and

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"slices"
 	"testing"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // opened opens a log that must be undamaged.
@@ -99,4 +101,18 @@ func TestLogIsReadBack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// Bytes is a Record of the given bytes.
+type Bytes []byte
+
+// Append implements Record.
+func (b Bytes) Append(dst []byte) []byte { return append(dst, b...) }
+
+// Size implements Record.
+func (b Bytes) Size() int { return len(b) }
+
+// Records converts byte slices to records.
+func Records(list ...[]byte) []Record {
+	return container.Map(list, func(b []byte) Record { return Bytes(b) })
 }

@@ -48,7 +48,7 @@ func TestSample(t *testing.T) {
 		t.Fatalf("behind the checkpoint is %q", got)
 	}
 	i := newImport(t, s, "A")
-	if err := i.Install([]byte("fetched"), nil, nil, nil); err != nil {
+	if err := i.Install([]byte("fetched"), nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	if got := sample(t, dir); string(got.Base) != "fetched" {

@@ -83,7 +83,7 @@ func TestInstallIsWholeAfterACrash(t *testing.T) {
 	}
 	put(t, s, "one")
 	before := picture{"meta 1", "base 1", "proof 1", map[string]string{"a": "1", "b": "1"}, []string{"one"}}
-	after := picture{"meta 9", "base 9", "proof 9", map[string]string{"a": "9", "c": "9"}, []string{"own"}}
+	after := picture{"meta 9", "base 9", "proof 9", map[string]string{"a": "9", "c": "9"}, nil}
 
 	c.steps = nil
 	i, err := s.NewImport([]byte("nine"))
@@ -92,7 +92,7 @@ func TestInstallIsWholeAfterACrash(t *testing.T) {
 	}
 	add(t, i, "a", "9")
 	add(t, i, "c", "9")
-	if err := i.Install([]byte("base 9"), []byte("meta 9"), []byte("proof 9"), [][]byte{[]byte("own")}); err != nil {
+	if err := i.Install([]byte("base 9"), []byte("meta 9"), []byte("proof 9")); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Append(nil, true); !errors.Is(err, ErrInstalled) {

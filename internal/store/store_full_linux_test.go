@@ -94,14 +94,14 @@ func TestImportSurvivesAFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := i.Install(nil, nil, nil, nil); !errors.Is(err, syscall.ENOSPC) {
+	if err := i.Install(nil, nil, nil); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("%d records added, then Install on a full disk: %v", n, err)
 	}
 	empty()
 	for ; n < 8; n++ {
 		add(t, i, fmt.Sprint(n), string(value))
 	}
-	if err := i.Install([]byte("base"), []byte("meta"), nil, nil); err != nil {
+	if err := i.Install([]byte("base"), []byte("meta"), nil); err != nil {
 		t.Fatal(err)
 	}
 	i.Close()

@@ -85,7 +85,7 @@ func install(s *store.Store, p *checkpoint.Position, base *driver.Snapshot, proo
 		}
 	}
 	m := p.Meta(nil)
-	return i.Install(base.Append(nil), m.Append(nil), proof, nil)
+	return i.Install(base.Append(nil), m.Append(nil), proof)
 }
 
 // Restore replaces the data directory of the node id with the backup, and returns where the old contents were moved.
