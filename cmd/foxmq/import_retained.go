@@ -23,7 +23,7 @@ import (
 
 func newImportRetained() *cobra.Command {
 	from, to, fromFlags := cli.Connection{}, cli.Connection{MustFinish: true}, pflag.NewFlagSet("", pflag.ContinueOnError)
-	cmd := &cobra.Command{Use: "retained URL [FILTER]", Short: "Copy the retained messages of the broker at URL", Args: arguments(1, 2)}
+	cmd := newCommand("retained URL [FILTER]", "Copy the retained messages of the broker at URL")
 	wait := cmd.Flags().Duration("wait", 2*time.Second, "how long the other broker must be silent before its messages count as complete")
 	from.Bind(fromFlags)
 	for _, name := range []string{"username", "password", "password-file", "cafile", "cert", "key", "id", "protocol-version"} {

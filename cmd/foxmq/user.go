@@ -25,45 +25,41 @@ func newUser() *cobra.Command {
 func newUserAdd() *cobra.Command {
 	var path, mode string
 	var secrets secretFlags
-	cmd := &cobra.Command{
-		Use:   "add [USERNAME] [PASSWORD]",
-		Short: "Add a user to users.toml, or to the whole cluster",
-		Long: `Add a user to users.toml, or with --cluster to the whole cluster. The command prompts for missing arguments. Other users
+	cmd := newCommand("add [USERNAME] [PASSWORD]", "Add a user to users.toml, or to the whole cluster")
+	cmd.Long = `Add a user to users.toml, or with --cluster to the whole cluster. The command prompts for missing arguments. Other users
 can see a password on the command line while the command runs. If standard input is not a terminal, its first line is the
 password. Only the password's hash leaves this machine.
 
 Give devices generated secrets: a node checks thousands of those per second, but only about 50 passwords per second and processor.
 --generate-secret prints the secret of one user. --names-file adds many users, and prints NAME,SECRET for each as CSV; existing
-users are skipped. A secret cannot be shown again later.`,
-		Args: arguments(0, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if mode != "append" && mode != "truncate" {
-				return usagef("--write-mode %q: want append or truncate", mode)
-			}
-			if err := secrets.check(cmd, args); err != nil {
-				return err
-			}
-			if secrets.namesFile != "" {
-				return secrets.addDevicesToFile(cmd, path, mode == "truncate")
-			}
-			console := newConsole(cmd)
-			name, err := console.name(args, users.CheckNewName)
-			if err == nil && mode == "append" {
-				err = hintOnExisting(users.MayAdd(path, name), path) // fail before the password is asked for
-			}
-			if err != nil {
-				return err
-			}
-			secret, made, err := secrets.hashFor(console, args)
-			if err != nil {
-				return err
-			}
-			if err := addUsers(path, mode == "truncate", users.Credential{Name: name, Hash: made}); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
-			return printSecret(cmd, secret)
-		},
+users are skipped. A secret cannot be shown again later.`
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if mode != "append" && mode != "truncate" {
+			return usagef("--write-mode %q: want append or truncate", mode)
+		}
+		if err := secrets.check(cmd, args); err != nil {
+			return err
+		}
+		if secrets.namesFile != "" {
+			return secrets.addDevicesToFile(cmd, path, mode == "truncate")
+		}
+		console := newConsole(cmd)
+		name, err := console.name(args, users.CheckNewName)
+		if err == nil && mode == "append" {
+			err = hintOnExisting(users.MayAdd(path, name), path) // fail before the password is asked for
+		}
+		if err != nil {
+			return err
+		}
+		secret, made, err := secrets.hashFor(console, args)
+		if err != nil {
+			return err
+		}
+		if err := addUsers(path, mode == "truncate", users.Credential{Name: name, Hash: made}); err != nil {
+			return err
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
+		return printSecret(cmd, secret)
 	}
 	cmd.Flags().StringVarP(&path, "output-file", "O", "foxmq.d/users.toml", "`file` to write to")
 	cmd.Flags().StringVarP(&mode, "write-mode", "m", "append",
@@ -74,19 +70,16 @@ users are skipped. A secret cannot be shown again later.`,
 }
 
 func newUserGenerate() *cobra.Command {
-	return &cobra.Command{
-		Use:   "generate USERNAME [PASSWORD]",
-		Short: "Print the record of a user for users.toml",
-		Long: `Print the record of a user for users.toml. Without PASSWORD, the command prompts for it or, if standard input is not a
-terminal, reads it from the first line.`,
-		Args: arguments(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return new(secretFlags).setPassword(cmd, args, users.CheckNewName, func(name, hash string) error {
-				fmt.Fprint(cmd.OutOrStdout(), users.Record(name, hash))
-				return nil
-			})
-		},
+	cmd := newCommand("generate USERNAME [PASSWORD]", "Print the record of a user for users.toml")
+	cmd.Long = `Print the record of a user for users.toml. Without PASSWORD, the command prompts for it or, if standard input is not a
+terminal, reads it from the first line.`
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return new(secretFlags).setPassword(cmd, args, users.CheckNewName, func(name, hash string) error {
+			fmt.Fprint(cmd.OutOrStdout(), users.Record(name, hash))
+			return nil
+		})
 	}
+	return cmd
 }
 
 func addUsers(path string, truncate bool, added ...users.Credential) error {
@@ -127,7 +120,7 @@ func newConsole(cmd *cobra.Command) *console {
 func (c *console) name(args []string, check func(name string) error) (name string, err error) {
 	if len(args) > 0 {
 		name = args[0]
-	} else if name, err = c.username(); err != nil {
+	} else if name, err = c.line("username"); err != nil {
 		return "", err
 	}
 	if err := check(name); err != nil {
@@ -136,15 +129,11 @@ func (c *console) name(args []string, check func(name string) error) (name strin
 	return name, nil
 }
 
-func (c *console) username() (string, error) {
-	if c.secret != nil {
-		fmt.Fprint(c.out, "username: ")
-	}
-	return c.line("username")
-}
-
-// line reads a line of standard input. The last line needs no newline.
+// line reads a line of standard input, after a prompt if that is a terminal. The last line needs no newline.
 func (c *console) line(what string) (string, error) {
+	if c.secret != nil {
+		fmt.Fprint(c.out, what+": ")
+	}
 	read, err := c.lines.ReadSlice('\n')
 	line := strings.TrimRight(string(read), "\r\n")
 	if err != nil && (line == "" || !errors.Is(err, io.EOF)) {

@@ -126,16 +126,13 @@ func clusterUsers(ctx context.Context, node *adminClient) ([]admin.User, error) 
 }
 
 func newUserImport() *cobra.Command {
-	return orCluster(&cobra.Command{
-		Use:   "import FILE",
-		Short: "Add the users of a password file to the whole cluster",
-		Long: `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's password_file. Users
-that already exist in the cluster are not changed, so an import can be repeated.`,
-		Args: arguments(1, 1),
-		RunE: func(*cobra.Command, []string) error {
-			return usagef("import adds users to the whole cluster: confirm that with --cluster")
-		},
-	}, importUsers)
+	cmd := newCommand("import FILE", "Add the users of a password file to the whole cluster")
+	cmd.Long = `Add the users of a password file to the whole cluster. Each line is NAME:HASH, as in Mosquitto's password_file. Users
+that already exist in the cluster are not changed, so an import can be repeated.`
+	cmd.RunE = func(*cobra.Command, []string) error {
+		return usagef("import adds users to the whole cluster: confirm that with --cluster")
+	}
+	return orCluster(cmd, importUsers)
 }
 
 func importUsers(cmd *cobra.Command, node *adminClient, args []string) error {

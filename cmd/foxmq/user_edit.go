@@ -17,23 +17,19 @@ func usersFile(cmd *cobra.Command, path *string) *cobra.Command {
 func newUserList() *cobra.Command {
 	var path string
 	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "Print the names of the users, and with --cluster their permissions",
-		Args:  arguments(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := users.List(path)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return writeIndented(cmd.OutOrStdout(), list)
-			}
-			for _, user := range list {
-				fmt.Fprintln(cmd.OutOrStdout(), user.Name)
-			}
-			return nil
-		},
+	cmd := newCommand("list", "Print the names of the users, and with --cluster their permissions")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		list, err := users.List(path)
+		if err != nil {
+			return err
+		}
+		if asJSON {
+			return writeIndented(cmd.OutOrStdout(), list)
+		}
+		for _, user := range list {
+			fmt.Fprintln(cmd.OutOrStdout(), user.Name)
+		}
+		return nil
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print names and limits as JSON")
 	return orCluster(usersFile(cmd, &path), listClusterUsers(&asJSON), "file")
@@ -41,49 +37,42 @@ func newUserList() *cobra.Command {
 
 func newUserRemove() *cobra.Command {
 	var path string
-	return orCluster(usersFile(&cobra.Command{
-		Use:   "remove USERNAME",
-		Short: "Remove a user from users.toml, or from the whole cluster",
-		Long: `Remove a user from users.toml. A running node that reads the file closes the user's connections within about a second.
+	cmd := newCommand("remove USERNAME", "Remove a user from users.toml, or from the whole cluster")
+	cmd.Long = `Remove a user from users.toml. A running node that reads the file closes the user's connections within about a second.
 The rest of the file is not changed. With --cluster, remove a user that the cluster stores; all nodes then close the user's
-connections at once.`,
-		Args: arguments(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := users.Remove(path, args[0]); err != nil {
-				return hintOnSpelling(err, path)
-			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "removed user %q from %s\n", args[0], path)
-			return nil
-		},
-	}, &path), removeClusterUser, "file")
+connections at once.`
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := users.Remove(path, args[0]); err != nil {
+			return hintOnSpelling(err, path)
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "removed user %q from %s\n", args[0], path)
+		return nil
+	}
+	return orCluster(usersFile(cmd, &path), removeClusterUser, "file")
 }
 
 func newUserPasswd() *cobra.Command {
 	var path string
 	var secrets secretFlags
-	cmd := usersFile(&cobra.Command{
-		Use:   "passwd USERNAME [PASSWORD]",
-		Short: "Give a user of users.toml, or of the whole cluster, a new password",
-		Long: `Give a user of users.toml a new password. Without PASSWORD, the command prompts for it or, if standard input is not a
+	cmd := newCommand("passwd USERNAME [PASSWORD]", "Give a user of users.toml, or of the whole cluster, a new password")
+	cmd.Long = `Give a user of users.toml a new password. Without PASSWORD, the command prompts for it or, if standard input is not a
 terminal, reads it from the first line. A running node that reads the file closes the connections that used the old password
 within about a second. The rest of the file is not changed. With --cluster, change a user that the cluster stores; all nodes
-then close those connections at once.`,
-		Args: arguments(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := secrets.check(cmd, args); err != nil {
-				return err
+then close those connections at once.`
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := secrets.check(cmd, args); err != nil {
+			return err
+		}
+		return secrets.setPassword(cmd, args, users.CheckName, func(name, hash string) error {
+			if err := users.SetHash(path, name, hash); err != nil {
+				return hintOnSpelling(err, path)
 			}
-			return secrets.setPassword(cmd, args, users.CheckName, func(name, hash string) error {
-				if err := users.SetHash(path, name, hash); err != nil {
-					return hintOnSpelling(err, path)
-				}
-				fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
-				return nil
-			})
-		},
-	}, &path)
+			fmt.Fprintf(cmd.ErrOrStderr(), "wrote user %q to %s\n", name, path)
+			return nil
+		})
+	}
 	secrets.bind(cmd)
-	return orCluster(cmd, secrets.onCluster(users.CheckName, changeClusterPassword), "file")
+	return orCluster(usersFile(cmd, &path), secrets.onCluster(users.CheckName, changeClusterPassword), "file")
 }
 
 // hintOnSpelling adds a hint if err means that a user's record uses a TOML syntax that the command cannot edit.

@@ -30,14 +30,11 @@ user's own rules. Changes apply to connected clients at once.`
 
 func newUserPermit() *cobra.Command {
 	var superuser bool
-	cmd := &cobra.Command{
-		Use:   "permit USERNAME [RULE...]",
-		Short: "Set the permissions of a user of the cluster",
-		Long:  permitLong,
-		Args:  arguments(1, 1<<16),
-		RunE: func(*cobra.Command, []string) error {
-			return usagef("permit is for users of the cluster: add --cluster; permissions.toml has the permissions of other users")
-		},
+	cmd := newCommand("permit USERNAME [RULE...]", "Set the permissions of a user of the cluster")
+	cmd.Long = permitLong
+	cmd.Args = arguments(1, 1<<16)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		return usagef("permit is for users of the cluster: add --cluster; permissions.toml has the permissions of other users")
 	}
 	cmd.Flags().BoolVar(&superuser, "superuser", false, "the user may do everything, whatever the rules say")
 	return orCluster(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
@@ -115,16 +112,13 @@ var errNo = errors.New("")
 func newUserMay() *cobra.Command {
 	var q users.Question
 	var path string
-	cmd := newAdminCommand(&cobra.Command{
-		Use:   "may USERNAME publish|subscribe TOPIC",
-		Short: "Show whether a user may publish or subscribe, and which rule decides",
-		Long: `Show whether a user may publish or subscribe, and which rule decides. The exit code is 0 for yes, 1 for no, and 3 if the
+	cmd := newCommand("may USERNAME publish|subscribe TOPIC", "Show whether a user may publish or subscribe, and which rule decides")
+	cmd.Long = `Show whether a user may publish or subscribe, and which rule decides. The exit code is 0 for yes, 1 for no, and 3 if the
 command cannot find out. USERNAME '' stands for an anonymous client.
 
 For a user in users.toml, the command reads permissions.toml in the same directory. For other users it asks the running node.
-It also asks the node about a topic $queue/<name> if the answer depends on that queue's topic filter.`,
-		Args: arguments(3, 3),
-	}, func(cmd *cobra.Command, node *adminClient, args []string) error {
+It also asks the node about a topic $queue/<name> if the answer depends on that queue's topic filter.`
+	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		if args[1] != "publish" && args[1] != "subscribe" {
 			return usagef("%q: want publish or subscribe", args[1])
 		}
