@@ -15,6 +15,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Client publishes and subscribes for the program that embeds the server. It needs no login and no socket, and has all permissions. It
@@ -253,9 +254,7 @@ type replies struct {
 
 // listen returns the subscription to the reply topic, and subscribes if there is none.
 func (r *replies) listen(ctx context.Context, c *Client) (*Subscription, error) {
-	select {
-	case r.lock <- struct{}{}:
-	case <-ctx.Done():
+	if !pace.Send(ctx, r.lock, struct{}{}) {
 		return nil, ctx.Err()
 	}
 	defer func() { <-r.lock }()

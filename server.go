@@ -37,6 +37,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -68,6 +69,7 @@ type Server struct {
 	hooks     broker.Hooks
 	events    *events
 	createdAt time.Time
+	ran       atomic.Bool // Run has been called
 
 	// These fields are kept when the node restarts within the process (a new instance), so that operators' changes and logins survive.
 	token     string // the admin token that the node has generated; only Run uses it
@@ -76,7 +78,6 @@ type Server struct {
 	sessions  web.Sessions
 
 	mu       sync.Mutex
-	ran      bool          // Run has been called; guarded by mu
 	current  *instance     // nil while an instance starts, and after it has ended; guarded by mu
 	changed  chan struct{} // closed when current or finished changes; guarded by mu
 	runErr   error         // the error of Run; guarded by mu
@@ -103,11 +104,7 @@ func New(o Options) (*Server, error) {
 // Run runs the node until ctx ends. It returns nil after a clean stop, in which clients are disconnected and the other nodes receive all
 // acknowledged messages. Run can be called only once.
 func (s *Server) Run(ctx context.Context) error {
-	s.mu.Lock()
-	again := s.ran
-	s.ran = true
-	s.mu.Unlock()
-	if again {
+	if s.ran.Swap(true) {
 		return errors.New("foxmq: Run was called twice")
 	}
 	stopEvents := s.events.start()
@@ -170,10 +167,8 @@ func (s *Server) nextInstance(ctx context.Context, old *instance) (*instance, er
 		if i != nil && i != old || err != nil {
 			return i, err
 		}
-		select {
-		case <-ctx.Done():
+		if !pace.Await(ctx, changed) {
 			return nil, ctx.Err()
-		case <-changed:
 		}
 	}
 }

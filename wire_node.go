@@ -185,10 +185,8 @@ const listenRetry = 5 * time.Second
 
 // run starts gossip as soon as there is a peer. If a node that was alone so far cannot open its cluster port, it keeps running and retries.
 func (p *peers) run(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
+	if !pace.Await(ctx, p.firstPeer) {
 		return nil
-	case <-p.firstPeer:
 	}
 	for {
 		err := p.Run(ctx)

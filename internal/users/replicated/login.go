@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // ErrUnknown means that the cluster has no such user.
@@ -133,10 +134,7 @@ func (s *Store) renew(u *user, a *account, password []byte) {
 	if a.hash.Argon2id() || a.hash.SCRAM != nil || len(s.renewals) == cap(s.renewals) {
 		return
 	}
-	select {
-	case s.renewals <- renewal{u, a, bytes.Clone(password)}:
-	default:
-	}
+	pace.TrySend(s.renewals, renewal{u, a, bytes.Clone(password)})
 }
 
 // Run performs the queued renewals. It returns nil when ctx ends.

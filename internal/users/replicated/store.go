@@ -72,10 +72,7 @@ type record struct {
 
 // New returns a Store without users.
 func New(config Config) *Store {
-	s := &Store{
-		config: config, renewals: make(chan renewal, maxRenewals),
-		byName: map[string]*user{},
-	}
+	s := &Store{config: config, renewals: make(chan renewal, maxRenewals), byName: map[string]*user{}}
 	s.none, _ = newRules(nil)                     // an empty list is always valid
 	s.super, _ = newRules(users.SuperuserRules()) // these are valid
 	return s
