@@ -3,10 +3,10 @@ package driver
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A peer may send a forged snapshot. The receiver checks it against the Anchor, a hash that a supermajority has signed, so a
@@ -136,20 +136,12 @@ func (s *Snapshot) checkJudges(members int, index map[event.ID]int) error {
 // Anchor returns a hash of the part of the snapshot that is the same on all members that decided the round (see above). It is the SHA-256
 // of the encoded fields that precede Events, followed by the IDs of the judges and their ancestors in ascending order.
 func (s *Snapshot) Anchor() [sha256.Size]byte {
-	common := s.Common()
-	ids := make([]event.ID, len(common))
-	for i, e := range common {
-		ids[i] = e.ID()
-	}
+	ids := container.Map(s.Common(), (*event.Event).ID)
 	slices.SortFunc(ids, func(a, b event.ID) int { return bytes.Compare(a[:], b[:]) })
 	b := make([]byte, 0, 1024+(len(ids)+len(s.Judges))*len(event.ID{}))
 	b = append(append(b, "foxmq snapshot"...), snapshotVersion)
 	b = s.appendAnchored(b)
-	b = binary.AppendUvarint(b, uint64(len(ids)))
-	for i := range ids {
-		b = append(b, ids[i][:]...)
-	}
-	return sha256.Sum256(b)
+	return sha256.Sum256(event.AppendIDs(b, ids))
 }
 
 // Adopt returns the trusted part of a peer's snapshot, or an error if its Anchor differs from the given one, which a supermajority has

@@ -75,7 +75,9 @@ func (d *Driver) answers() (answered, met int) {
 	for p := range d.peers {
 		if p != d.self && d.peers[p].answered {
 			answered++
-			met += d.hasReportedTips(p)
+			if !slices.ContainsFunc(d.peers[p].ownTips, d.lacksOwn) {
+				met++
+			}
 		}
 	}
 	return answered, met
@@ -133,15 +135,10 @@ func since(was int64, holds bool, now int64) int64 {
 	return was
 }
 
-// hasReportedTips returns 1 if each own event that the peer has reported is known here or precedes this node's last one, otherwise 0.
-func (d *Driver) hasReportedTips(peer int) int {
+// lacksOwn reports whether an own event that a peer has reported is unknown here and does not precede this node's last one.
+func (d *Driver) lacksOwn(t event.Tip) bool {
 	own := d.Own()
-	for _, t := range d.peers[peer].ownTips {
-		if d.window.byID[t.ID] == nil && (own == nil || t.Seq >= own.Seq && t.ID != own.ID()) {
-			return 0
-		}
-	}
-	return 1
+	return d.window.byID[t.ID] == nil && (own == nil || t.Seq >= own.Seq && t.ID != own.ID())
 }
 
 // start ends the observation phase. The node's chain continues from its own event with the highest sequence number.
@@ -186,20 +183,14 @@ func (d *Driver) lastOwn() *vertex {
 	if consensus.MutationsBuilt && d.cfg.Mutation == OwnTipByArrival && d.window.byID[d.boot.reported] != nil {
 		return d.window.byID[d.boot.reported]
 	}
-	tips := d.window.tips[d.self]
-	if len(tips) == 0 {
-		return nil
-	}
-	return tips[len(tips)-1]
+	return d.window.highest(d.self)
 }
 
 // Own returns the last known own event, or nil if there is none. The node may still lack some of its ancestors.
 func (d *Driver) Own() *event.Event {
 	own := d.boot.last
-	if tips := d.window.tips[d.self]; len(tips) > 0 {
-		if last := tips[len(tips)-1].event; own == nil || own.Seq < last.Seq {
-			own = last
-		}
+	if v := d.window.highest(d.self); v != nil && (own == nil || own.Seq < v.event.Seq) {
+		return v.event
 	}
 	return own
 }

@@ -3,6 +3,7 @@ package driver
 import (
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A node with an empty disk may belong to a new cluster. But it may also have lost its disk, as other members may have, while
@@ -37,16 +38,11 @@ func (d *Driver) recordFounding(from int, m *event.Message) {
 
 // absent returns the members that this node still waits for before it founds a cluster: those that have not reported on their
 // current connection that they know of no cluster.
-func (d *Driver) absent() (members []int) {
+func (d *Driver) absent() []int {
 	if !d.founding() {
 		return nil
 	}
-	for p := range d.peers {
-		if p != d.self && !d.peers[p].empty {
-			members = append(members, p)
-		}
-	}
-	return members
+	return container.Indexes(len(d.peers), func(p int) bool { return p != d.self && !d.peers[p].empty })
 }
 
 // Found lets the node found the cluster without the members in [Status].Absent.

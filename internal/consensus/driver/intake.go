@@ -72,10 +72,9 @@ func (d *Driver) enqueue(a arrival) {
 	for _, e := range d.waiting.add(a.event, a.from, missing) {
 		d.recordDropped(e)
 	}
-	if d.waiting.byID[a.event.ID()] == nil {
-		return
+	if d.waiting.byID[a.event.ID()] != nil {
+		d.wantAll(missing, a.from)
 	}
-	d.wantAll(missing, a.from)
 }
 
 // recordDropped records that a waiting event was dropped. If it is the parent of a waiting event, it is requested again,
@@ -105,12 +104,7 @@ func (d *Driver) blocks(p *event.Parent) bool {
 
 // lacks reports whether e has to wait for the parent with this ID.
 func (d *Driver) lacks(e *event.Event, id event.ID) bool {
-	for i := range e.Parents {
-		if e.Parents[i].ID == id && d.blocks(&e.Parents[i]) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(e.Parents, func(p event.Parent) bool { return p.ID == id && d.blocks(&p) })
 }
 
 // insertArrivals inserts the arrivals, then the events that waited for them, until no more can be inserted.
@@ -140,7 +134,7 @@ func (d *Driver) insertArrivals() {
 
 // release moves the events for which id was the last missing parent to the arrivals.
 func (d *Driver) release(id event.ID) {
-	for _, c := range append([]*waiter(nil), d.waiting.children[id]...) {
+	for _, c := range slices.Clone(d.waiting.children[id]) {
 		d.releaseIfReady(c)
 	}
 }

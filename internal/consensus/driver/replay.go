@@ -39,13 +39,13 @@ func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
 	for i, e := range s.Events {
 		s.Gaps[i] = d.window.byID[e.ID()].gap
 	}
-	for creator, tips := range d.window.tips {
-		last := len(tips) - 1
+	for creator := range d.peers {
+		last := d.window.highest(creator)
 		switch own := d.boot.last; {
 		case creator == d.self && own != nil && d.window.byID[own.ID()] == nil:
 			s.Last = append(s.Last, own)
-		case last >= 0 && tips[last].event.BirthRound < ancient:
-			s.Last = append(s.Last, tips[last].event)
+		case last != nil && last.event.BirthRound < ancient:
+			s.Last = append(s.Last, last.event)
 		}
 	}
 	return s
@@ -156,7 +156,7 @@ func (w *window) addOlder(e *event.Event) {
 	}
 	w.byID[e.ID()] = v
 	w.bytes += len(e.Payload)
-	if tips := w.tips[e.Creator]; len(tips) == 0 || tips[len(tips)-1].event.Seq < e.Seq {
+	if t := w.highest(e.Creator); t == nil || t.event.Seq < e.Seq {
 		w.addTip(v)
 	}
 	w.older.push(v)

@@ -123,12 +123,7 @@ func (d *Driver) needed(w *want) bool {
 	if w.tip {
 		return w.asked < maxTipAsks && !d.expired.has(w.id)
 	}
-	for _, c := range d.waiting.children[w.id] {
-		if d.lacks(c.event, w.id) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(d.waiting.children[w.id], func(c *waiter) bool { return d.lacks(c.event, w.id) })
 }
 
 // sendRequests sends the requests that are due and still needed. It sends no further request to a peer until that peer has answered

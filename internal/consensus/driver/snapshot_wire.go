@@ -73,11 +73,7 @@ func (s *Snapshot) appendAnchored(dst []byte) []byte {
 			dst = binary.AppendUvarint(dst, v)
 		}
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(s.Judges)))
-	for i := range s.Judges {
-		dst = append(dst, s.Judges[i][:]...)
-	}
-	return dst
+	return event.AppendIDs(dst, s.Judges)
 }
 
 // ErrVersion is returned if a snapshot has a format version that this program does not support.

@@ -1,5 +1,7 @@
 package driver
 
+import "github.com/foxmq/foxmq/internal/util/container"
+
 // Status is a snapshot of a driver's state for monitoring.
 type Status struct {
 	Pending   uint64 // the round that is being decided
@@ -105,13 +107,8 @@ const behindRounds = 3
 
 // behind reports whether received events show that at least one correct node is, or was, several rounds ahead of this node.
 func (d *Driver) behind() bool {
-	n := 0
-	for _, round := range d.ahead {
-		if round >= d.engine.Pending()+behindRounds {
-			n++
-		}
-	}
-	return n > d.faults
+	far := d.engine.Pending() + behindRounds
+	return container.Count(d.ahead, func(round uint64) bool { return round >= far }) > d.faults
 }
 
 // mustCatchUp reports whether the node has to catch up before it creates events, because its events would already be ancient to
@@ -126,13 +123,8 @@ func (d *Driver) mustCatchUp() bool {
 
 // peersAhead reports whether at least one correct peer has sent events that only a node that many rounds ahead can have.
 func (d *Driver) peersAhead(rounds uint64) bool {
-	n := 0
-	for p := range d.peers {
-		if d.peers[p].reached >= d.engine.Pending()+rounds {
-			n++
-		}
-	}
-	return n > d.faults
+	far := d.engine.Pending() + rounds
+	return container.Count(d.peers, func(p peer) bool { return p.reached >= far }) > d.faults
 }
 
 // gainsTooSlowly reports whether the node lacks at least lostRounds rounds, and more than it has decided since it fell behind. On a busy

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // vertex is an event that was inserted into the window. A self-parent is the previous event of the same creator.
@@ -148,7 +149,7 @@ func (w *window) add(e *event.Event, self int) *vertex {
 
 // addAsLast adds an ancient event, without links to its parents, as its creator's last event. It does nothing if a later one is held.
 func (w *window) addAsLast(e *event.Event) {
-	if tips := w.tips[e.Creator]; len(tips) > 0 && tips[len(tips)-1].event.Seq >= e.Seq {
+	if t := w.highest(e.Creator); t != nil && t.event.Seq >= e.Seq {
 		return
 	}
 	v := &vertex{event: e, index: w.next, done: true, ancient: true, last: true}
@@ -237,13 +238,15 @@ const manyTips = 8
 
 // branches counts the creator's branches whose tip is not ancient.
 func (w *window) branches(creator int) int {
-	n := 0
-	for _, t := range w.tips[creator] {
-		if !t.ancient {
-			n++
-		}
+	return container.Count(w.tips[creator], func(t *vertex) bool { return !t.ancient })
+}
+
+// highest returns the creator's tip with the highest sequence number, or nil if there is none.
+func (w *window) highest(creator int) *vertex {
+	if tips := w.tips[creator]; len(tips) > 0 {
+		return tips[len(tips)-1]
 	}
-	return n
+	return nil
 }
 
 // allTips returns all tips in the form in which messages contain them.
@@ -262,11 +265,11 @@ func (w *window) allTips() []event.Tip {
 // events this node has.
 func (w *window) landmarks() []event.Tip {
 	all := w.allTips()
-	for creator, tips := range w.tips {
-		if len(tips) == 0 {
+	for creator := range w.tips {
+		v := w.highest(creator)
+		if v == nil {
 			continue
 		}
-		v := tips[len(tips)-1]
 		for down := 1; down <= farthestLandmark && v.selfParent != nil && !v.selfParent.gone; down++ {
 			v = v.selfParent
 			if down&(down-1) == 0 {
@@ -309,22 +312,16 @@ func (w *window) expireAncient(ancient uint64) {
 
 // trim removes the oldest ancient events until the rest is within the limits.
 func (w *window) trim() {
-	for len(w.older.list)+len(w.old.list) > w.limits.KeptEvents || w.older.bytes+w.old.bytes > w.limits.KeptBytes {
+	exceeds := func(events, size int) bool {
+		return len(w.older.list)+len(w.old.list) > events || w.older.bytes+w.old.bytes > size
+	}
+	peersHaveOldest := func() bool { return len(w.old.list) > 0 && w.old.list[0].known.count() >= len(w.tips)-1 }
+	for exceeds(w.limits.KeptEvents, w.limits.KeptBytes) || exceeds(spareEvents, spareBytes) && peersHaveOldest() {
 		if len(w.older.list) > 0 {
 			w.retire(w.older.pop())
 		} else {
 			w.retire(w.old.pop())
 		}
-	}
-	for len(w.older.list)+len(w.old.list) > spareEvents || w.older.bytes+w.old.bytes > spareBytes {
-		q := &w.older
-		if len(q.list) == 0 {
-			q = &w.old
-		}
-		if len(w.old.list) == 0 || w.old.list[0].known.count() < len(w.tips)-1 {
-			return
-		}
-		w.retire(q.pop())
 	}
 }
 
@@ -335,15 +332,12 @@ const spareEvents, spareBytes = 8192, 8 << 20
 // retire removes a vertex. The highest tip of a creator is kept, because a node that has lost its data requests its own
 // last event, however old.
 func (w *window) retire(v *vertex) {
-	tips := w.tips[v.event.Creator]
-	at := slices.Index(tips, v)
-	if at >= 0 && at == len(tips)-1 {
+	creator := v.event.Creator
+	if v == w.highest(creator) {
 		v.last = true
 		return
 	}
-	if at >= 0 {
-		w.tips[v.event.Creator] = slices.Delete(tips, at, at+1)
-	}
+	w.tips[creator] = slices.DeleteFunc(w.tips[creator], func(t *vertex) bool { return t == v })
 	w.forget(v)
 }
 

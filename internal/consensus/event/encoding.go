@@ -23,14 +23,9 @@ func malformed(what string) error { return fmt.Errorf("%w: %s", ErrMalformed, wh
 
 // Seal checks that the event is well-formed, counts its transactions and computes its ID; the event is then "sealed", and can be signed.
 func (e *Event) Seal(domain Domain) error {
-	if err := e.check(); err != nil {
+	if err := e.checkAndCount(); err != nil {
 		return err
 	}
-	txs, err := countTransactions(e.Payload)
-	if err != nil {
-		return err
-	}
-	e.txs = txs
 	e.digest = sha256.Sum256(e.Payload)
 	e.id = hashID(domain, e.appendHashed(make([]byte, 0, usualHead+usualParent*len(e.Parents))))
 	return nil
@@ -105,11 +100,7 @@ func Decode(b []byte, domain Domain) (*Event, []byte, error) {
 	if sha256.Sum256(e.Payload) != e.digest {
 		return nil, nil, malformed("payload does not match its hash")
 	}
-	if err := e.check(); err != nil {
-		return nil, nil, err
-	}
-	var err error
-	if e.txs, err = countTransactions(e.Payload); err != nil {
+	if err := e.checkAndCount(); err != nil {
 		return nil, nil, err
 	}
 	e.id = hashID(domain, hashed)
@@ -187,14 +178,16 @@ func (e *Event) EachTransaction(f func(i int, tx []byte)) {
 	}
 }
 
-func countTransactions(payload []byte) (int, error) {
-	d := newDecoder(payload)
-	n := 0
-	for len(d.Rest) > 0 && d.Err == nil {
-		d.Block(MaxPayload)
-		n++
+// checkAndCount checks that the event and its payload are well-formed, and counts the transactions.
+func (e *Event) checkAndCount() error {
+	if err := e.check(); err != nil {
+		return err
 	}
-	return n, d.Err
+	d := newDecoder(e.Payload)
+	for e.txs = 0; len(d.Rest) > 0 && d.Err == nil; e.txs++ {
+		d.Block(MaxPayload)
+	}
+	return d.Err
 }
 
 // decoder adds the fields of events and messages to a codec.Decoder.
@@ -211,10 +204,10 @@ func (d *decoder) id() ID { return ID(d.Fixed(len(ID{}))) }
 
 func (d *decoder) parents() []Parent {
 	n := d.count(MaxMembers)
-	if d.Err != nil || n == 0 || n*(len(ID{})+3) > len(d.Rest) {
-		if n > 0 {
-			d.Fail("truncated")
-		}
+	if n*(len(ID{})+3) > len(d.Rest) {
+		d.Fail("truncated")
+	}
+	if d.Err != nil || n == 0 {
 		return nil
 	}
 	parents := make([]Parent, n)

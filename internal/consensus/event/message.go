@@ -23,6 +23,14 @@ const (
 	allFlags = flagBoot | flagAnswer | flagVotes | flagOutlines
 )
 
+// flagIf returns the flag if it is to be set, and otherwise 0.
+func flagIf(set bool, flag byte) byte {
+	if set {
+		return flag
+	}
+	return 0
+}
+
 // Tip is the newest event that a node knows on one branch of a creator's chain of events. A creator that never
 // forked has one tip.
 type Tip struct {
@@ -69,19 +77,10 @@ func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
 }
 
 func (m *Message) append(dst []byte, appendEvent func(*Event, []byte) []byte) []byte {
-	var flags byte
-	if m.Boot {
-		flags |= flagBoot
-	}
-	if m.Answer {
-		flags |= flagAnswer
-	}
-	if len(m.Votes) > 0 {
-		flags |= flagVotes
-	}
 	if m.Outlines {
-		flags, appendEvent = flags|flagOutlines, (*Event).appendOutline
+		appendEvent = (*Event).appendOutline
 	}
+	flags := flagIf(m.Boot, flagBoot) | flagIf(m.Answer, flagAnswer) | flagIf(len(m.Votes) > 0, flagVotes) | flagIf(m.Outlines, flagOutlines)
 	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Tips)))
 	for _, t := range m.Tips {
@@ -89,25 +88,25 @@ func (m *Message) append(dst []byte, appendEvent func(*Event, []byte) []byte) []
 		dst = binary.AppendUvarint(dst, t.Seq)
 		dst = append(dst, t.ID[:]...)
 	}
-	dst = binary.AppendUvarint(dst, uint64(len(m.Want)))
-	for _, id := range m.Want {
-		dst = append(dst, id[:]...)
-	}
+	dst = AppendIDs(dst, m.Want)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Events)))
 	for _, e := range m.Events {
 		dst = appendEvent(e, dst)
 	}
-	return m.appendVotes(dst)
+	if flags&flagVotes != 0 {
+		dst = binary.AppendUvarint(dst, uint64(len(m.Votes)))
+		for i := range m.Votes {
+			dst = m.Votes[i].append(dst)
+		}
+	}
+	return dst
 }
 
-// appendVotes appends the votes. If there are none it appends nothing, and flagVotes is not set.
-func (m *Message) appendVotes(dst []byte) []byte {
-	if len(m.Votes) == 0 {
-		return dst
-	}
-	dst = binary.AppendUvarint(dst, uint64(len(m.Votes)))
-	for i := range m.Votes {
-		dst = m.Votes[i].append(dst)
+// AppendIDs appends the length of a list of IDs, then the IDs.
+func AppendIDs(dst []byte, ids []ID) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(ids)))
+	for i := range ids {
+		dst = append(dst, ids[i][:]...)
 	}
 	return dst
 }
@@ -124,14 +123,9 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	if m.Outlines {
 		decode, most = decodeOutline, 1
 	}
-	for n := d.count(MaxMessageIDs); n > 0 && d.Err == nil; n-- {
-		m.Tips = append(m.Tips, Tip{Creator: d.member(), Seq: d.Uvarint(), ID: d.id()})
-	}
-	for n := d.count(MaxMessageIDs); n > 0 && d.Err == nil; n-- {
-		m.Want = append(m.Want, d.id())
-	}
-	n := d.count(most)
-	for ; n > 0 && d.Err == nil; n-- {
+	d.Each(MaxMessageIDs, func() { m.Tips = append(m.Tips, Tip{Creator: d.member(), Seq: d.Uvarint(), ID: d.id()}) })
+	d.Each(MaxMessageIDs, func() { m.Want = append(m.Want, d.id()) })
+	for n := d.count(most); n > 0 && d.Err == nil; n-- {
 		e, rest, err := decode(d.Rest, domain)
 		if err != nil {
 			return nil, err
@@ -145,7 +139,7 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	if flags&flagVotes != 0 {
 		m.Votes = d.votes()
 	}
-	if d.Err == nil && len(d.Rest) > 0 {
+	if len(d.Rest) > 0 {
 		d.Fail("extra bytes after the message")
 	}
 	if d.Err != nil {

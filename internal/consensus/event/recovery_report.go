@@ -59,18 +59,10 @@ func (r *RecoveryReport) hash(domain Domain) [sha256.Size]byte {
 	return sha256.Sum256(r.appendSigned(b))
 }
 
-func (r *RecoveryReport) flags() (flags byte) {
-	for i, set := range []bool{r.Forgotten, r.Unsettled, r.Waits, r.Anew} {
-		if set {
-			flags |= 1 << i
-		}
-	}
-	return flags
-}
-
 func (r *RecoveryReport) appendSigned(dst []byte) []byte {
+	flags := flagIf(r.Forgotten, flagForgotten) | flagIf(r.Unsettled, flagUnsettled) | flagIf(r.Waits, flagWaits) | flagIf(r.Anew, flagAnew)
 	dst = binary.AppendUvarint(dst, uint64(r.Creator))
-	dst = append(dst, r.flags())
+	dst = append(dst, flags)
 	dst = binary.AppendUvarint(dst, r.Round)
 	dst = append(dst, r.State[:]...)
 	dst = append(dst, r.Random[:]...)

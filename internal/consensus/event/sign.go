@@ -50,8 +50,5 @@ func sign(key *ecdsa.PrivateKey, hash [sha256.Size]byte) (sig Signature, err err
 func (sig *Signature) verify(key *ecdsa.PublicKey, hash [sha256.Size]byte) bool {
 	r := new(big.Int).SetBytes(sig[:32])
 	s := new(big.Int).SetBytes(sig[32:])
-	if s.Cmp(halfOrder) > 0 {
-		return false
-	}
-	return ecdsa.Verify(key, hash[:], r, s)
+	return s.Cmp(halfOrder) <= 0 && ecdsa.Verify(key, hash[:], r, s)
 }

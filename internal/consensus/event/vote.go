@@ -4,6 +4,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/sha256"
 	"encoding/binary"
+	"slices"
 )
 
 // Vote says that its creator reached the state with this digest at the end of a round. Enough equal votes certify
@@ -32,12 +33,8 @@ func (v *Vote) Verify(key *ecdsa.PublicKey, domain Domain) bool {
 
 // hash returns the hash that is signed. It omits the creator, whom the key identifies.
 func (v *Vote) hash(domain Domain) [sha256.Size]byte {
-	b := make([]byte, 0, len(votePrefix)+len(domain)+8+len(v.Digest))
-	b = append(b, votePrefix...)
-	b = append(b, domain[:]...)
-	b = binary.BigEndian.AppendUint64(b, v.Round)
-	b = append(b, v.Digest[:]...)
-	return sha256.Sum256(b)
+	round := binary.BigEndian.AppendUint64(nil, v.Round)
+	return sha256.Sum256(slices.Concat([]byte(votePrefix), domain[:], round, v.Digest[:]))
 }
 
 func (v *Vote) append(dst []byte) []byte {

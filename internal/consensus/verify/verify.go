@@ -51,12 +51,13 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 	if len(events) <= batchSize {
 		return slices.DeleteFunc(events, v.invalid)
 	}
-	good := make([]bool, len(events))
 	var next atomic.Int64
 	work := func() {
 		for end := int(next.Add(batchSize)); end-batchSize < len(events); end = int(next.Add(batchSize)) {
 			for i := end - batchSize; i < min(end, len(events)); i++ {
-				good[i] = !v.invalid(events[i])
+				if v.invalid(events[i]) {
+					events[i] = nil
+				}
 			}
 		}
 	}
@@ -66,13 +67,7 @@ func (v *Verifier) Valid(events []*event.Event) []*event.Event {
 	}
 	work()
 	helpers.Wait()
-	kept := events[:0]
-	for i, e := range events {
-		if good[i] {
-			kept = append(kept, e)
-		}
-	}
-	return kept
+	return slices.DeleteFunc(events, func(e *event.Event) bool { return e == nil })
 }
 
 // Known counts the events whose signature has been verified recently (known). Of the other events, it counts those that are too old to be
