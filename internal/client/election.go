@@ -90,10 +90,7 @@ func (e *Election) watch(ctx context.Context, link *Link) error {
 	o := link.Options
 	o.ClientID, o.SessionExpiry, o.Ping = "", 0, true
 	o.OnMessage = func(p *mqtt.Publish) {
-		select {
-		case messages <- string(p.Payload):
-		case <-ctx.Done():
-		}
+		pace.Send(ctx, messages, string(p.Payload))
 	}
 	conn, err := link.connect(ctx, &o)
 	if err != nil {

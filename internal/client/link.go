@@ -81,9 +81,7 @@ func (l *Link) runOnce(ctx context.Context, o *Options, begin func(context.Conte
 		c.Close()
 		return err
 	}
-	select {
-	case <-c.Done():
-	case <-ctx.Done():
+	if !pace.Await(ctx, c.Done()) {
 		c.leave()
 	}
 	c.Close()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Publish publishes and waits until the message is fully acknowledged. At QoS 0 it waits until the message is queued for writing.
@@ -177,9 +178,7 @@ func (c *Client) Flush(ctx context.Context) error {
 		}
 		idle := c.idle
 		c.mu.Unlock()
-		select {
-		case <-idle:
-		case <-ctx.Done():
+		if !pace.Await(ctx, idle) {
 			return fmt.Errorf("flush: %w", ctx.Err())
 		}
 	}

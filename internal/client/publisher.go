@@ -76,9 +76,7 @@ func NewPublisher(link Link) *Publisher {
 // Send waits for a connection and for a free packet id, and returns when the message is queued for writing. Messages go out in the order of
 // the calls. The payload is copied; other data that the packet refers to must not change.
 func (p *Publisher) Send(ctx context.Context, packet mqtt.Publish) (*Sent, error) {
-	select {
-	case p.sending <- struct{}{}:
-	case <-ctx.Done():
+	if !pace.Send(ctx, p.sending, struct{}{}) {
 		return nil, ctx.Err()
 	}
 	defer func() { <-p.sending }()
@@ -136,12 +134,9 @@ func (s *Sent) NoRecipient() bool { return pace.Closed(s.done) && s.absent }
 
 // Wait waits for the result: the message's position, or a *RefusedError or ErrUncertain. If ctx ends first, it returns its error.
 func (s *Sent) Wait(ctx context.Context) (Position, error) {
-	select {
-	case <-s.done:
-	case <-ctx.Done():
-		if !pace.Closed(s.done) {
-			return Position{}, ctx.Err()
-		}
+	pace.Await(ctx, s.done)
+	if !pace.Closed(s.done) {
+		return Position{}, ctx.Err()
 	}
 	return s.position, s.err
 }
@@ -158,9 +153,7 @@ func (p *Publisher) connection(ctx context.Context) (*Client, error) {
 		if c != nil && c.Err() == nil {
 			return c, nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !pace.Await(ctx, changed) {
 			return nil, ctx.Err()
 		}
 	}

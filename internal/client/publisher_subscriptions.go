@@ -34,9 +34,7 @@ type locals struct {
 // Subscribe subscribes on the publisher's own connection, and returns when the server has granted the subscription.
 func (p *Publisher) Subscribe(ctx context.Context, feed Feed) (*Subscriber, error) {
 	l := &p.locals
-	select {
-	case l.lock <- struct{}{}:
-	case <-ctx.Done():
+	if !pace.Send(ctx, l.lock, struct{}{}) {
 		return nil, ctx.Err()
 	}
 	defer func() { <-l.lock }()

@@ -9,17 +9,13 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
 // Present returns the indexes in Nodes of the nodes that are members or are joining. An index is also the node's member number.
-func (c *Cluster) Present() (nodes []int) {
-	for i, n := range c.Nodes {
-		if !n.spare {
-			nodes = append(nodes, i)
-		}
-	}
-	return nodes
+func (c *Cluster) Present() []int {
+	return container.Indexes(len(c.Nodes), func(i int) bool { return !c.Nodes[i].spare })
 }
 
 // Spares returns the first nodes that are not members, as many as asked for, and their addresses. The cluster gives new members the lowest

@@ -17,6 +17,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // confirmTimeout is how long one step of a drain waits for the cluster.
@@ -111,12 +112,8 @@ func ShareLoad(members *rpc.Members, load func() Load) func(context.Context) []L
 func (o *Offloader) Run(ctx context.Context, n Node) {
 	ticker := time.NewTicker(time.Second) // not pace.Next, which would skip every other second while a peer hangs
 	defer ticker.Stop()
-	for wasCrowded := false; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	wasCrowded := false
+	for pace.Await(ctx, ticker.C) {
 		own := n.Load()
 		isCrowded := own.Reference != "" && own.use() >= crowded
 		var others []Load

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Each node keeps its rates of the last five minutes.
@@ -32,13 +34,9 @@ type recentStats struct {
 func (c *Cluster) Run(ctx context.Context) {
 	ticker := time.NewTicker(pointEvery)
 	defer ticker.Stop()
-	for {
+	c.recent.add(c.read())
+	for pace.Await(ctx, ticker.C) {
 		c.recent.add(c.read())
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
 	}
 }
 

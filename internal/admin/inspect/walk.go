@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -31,12 +32,10 @@ func (c *Cluster) withState(f func(*replica.Machine)) error {
 // once if goOn returns false. Transactions may be applied during a call of goOn. If the function between is not nil, it runs on the
 // caller's goroutine after each step.
 func (c *Cluster) walk(ctx context.Context, f func(m *replica.Machine, goOn func() bool), between func()) error {
-	select {
-	case c.walking <- struct{}{}:
-		defer func() { <-c.walking }()
-	case <-ctx.Done():
+	if !pace.Send(ctx, c.walking, struct{}{}) {
 		return ctx.Err()
 	}
+	defer func() { <-c.walking }()
 	var machine *replica.Machine
 	var begun time.Time
 	step, stop := iter.Pull(func(pause func(struct{}) bool) {

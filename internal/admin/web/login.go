@@ -127,12 +127,7 @@ type session struct {
 func (s *Sessions) open(token string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var same []int
-	for i, other := range s.all {
-		if other.token == token {
-			same = append(same, i)
-		}
-	}
+	same := container.Indexes(len(s.all), func(i int) bool { return s.all[i].token == token })
 	if len(same) == maxTokenSessions {
 		s.all = slices.Delete(s.all, same[0], same[0]+1)
 	} else if len(s.all) == maxSessions {

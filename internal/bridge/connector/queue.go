@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // BatchSize is the most messages that a connector hands to its inbox at once.
@@ -34,9 +36,7 @@ func (q *Queue[T]) Put(ctx context.Context, item T, bytes int) {
 	if q.bytes.Acquire(ctx, size) != nil {
 		return
 	}
-	select {
-	case q.items <- sized[T]{item, size}:
-	case <-ctx.Done():
+	if !pace.Send(ctx, q.items, sized[T]{item, size}) {
 		q.bytes.Release(size)
 	}
 }

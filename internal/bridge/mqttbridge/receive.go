@@ -16,6 +16,7 @@ import (
 	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // quietTime is how long catchUp waits for the broker to send more.
@@ -71,10 +72,7 @@ func (c *conn) Receive(ctx context.Context, inbox connector.Inbox) error {
 		if err := c.syncFilters(ctx); err != nil {
 			return cmp.Or(c.lost(), err)
 		}
-		select {
-		case <-c.client.Done():
-		case <-ctx.Done():
-		}
+		pace.Await(ctx, c.client.Done())
 		return c.lost()
 	})
 	return group.Wait()
