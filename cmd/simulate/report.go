@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/sim"
+	"github.com/foxmq/foxmq/internal/util/cores"
 )
 
 // row holds the statistics of all runs of one kind of scenario.
@@ -72,7 +73,7 @@ func (s *soak) table() string {
 	b.WriteString("| kind | runs | n ≤ 7 | rounds | events | virtual hours | seeds/s/core | deepest election | failures |\n")
 	b.WriteString("| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |\n")
 	busy := 1.0 // the fraction of the wall time in which the workers ran on a processor
-	if used := cpuTime(); used > 0 {
+	if used := cores.Used(); used > 0 {
 		busy = min(1, float64(used)/float64(max(1, s.all.took)))
 	}
 	for _, kind := range slices.Sorted(maps.Keys(s.rows)) {

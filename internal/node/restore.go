@@ -117,7 +117,9 @@ func (n *Node) restoreCheckpoint(ctx context.Context, l *loop, a *applier.Applie
 	if a.Position(m.Epoch, base).Digest() != m.Digest {
 		return corrupt(errors.New("state, log position and consensus snapshot do not match"))
 	}
-	_ = base.EachEvent(func(e *event.Event) error { n.trackOwnEvent(e); return nil })
+	for _, e := range base.AllEvents() {
+		n.trackOwnEvent(e)
+	}
 	for _, v := range m.Votes {
 		n.voter.vote(v.Round, v.Digest)
 	}

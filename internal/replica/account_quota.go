@@ -37,8 +37,6 @@ type quota struct {
 	limits Amounts
 }
 
-func (*SetQuota) connection() uint64 { return 0 }
-
 // Append implements Command.
 func (c *SetQuota) Append(dst []byte) []byte {
 	return appendQuota(append(dst, kindSetQuota), c.User, &c.Limits, SameQuota)

@@ -74,10 +74,6 @@ type Import struct {
 	Message Message
 }
 
-func (*SetBridges) connection() uint64  { return 0 }
-func (*SteerBridge) connection() uint64 { return 0 }
-func (*Import) connection() uint64      { return 0 }
-
 func (c *SetBridges) apply(m *Machine, _ *Result) Outcome {
 	old := m.bridges.byName
 	m.bridges = bridges{byName: map[string]*bridge{}}

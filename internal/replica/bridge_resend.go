@@ -20,8 +20,6 @@ type Resend struct {
 	Message Message
 }
 
-func (*Resend) connection() uint64 { return 0 }
-
 // Append implements Command.
 func (c *Resend) Append(dst []byte) []byte {
 	return c.Message.append(appendString(appendString(append(dst, kindResend), c.Name), c.ID))

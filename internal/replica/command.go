@@ -23,9 +23,10 @@ type Conn struct {
 type Command interface {
 	// Append appends the command's encoding, which starts with its kind.
 	Append(dst []byte) []byte
-	// connection returns the number of the command's connection, or 0 if it has none.
-	connection() uint64
 }
+
+// connectionCommand is a Command of a client's connection.
+type connectionCommand interface{ connection() uint64 }
 
 // Never is the session expiry interval of a session that does not expire (MQTT 5, section 3.1.2.11.2).
 const Never = 1<<32 - 1
@@ -167,10 +168,6 @@ func (r *Release) connection() uint64     { return r.Connection }
 func (s *Subscribe) connection() uint64   { return s.Connection }
 func (u *Unsubscribe) connection() uint64 { return u.Connection }
 func (a *Ack) connection() uint64         { return a.Connection }
-func (*Ban) connection() uint64           { return 0 }
-func (*Unban) connection() uint64         { return 0 }
-func (*Suspect) connection() uint64       { return 0 }
-func (*Tick) connection() uint64          { return 0 }
 
 // Header precedes every command in the stream. Its numbers ensure that a transaction takes effect only once, and that a
 // node's transactions take effect in the order of submission: the state machine accepts a node's transaction only if it is

@@ -28,8 +28,6 @@ func PieceOf(command []byte, number int) Piece {
 // Last reports whether the piece completes its command.
 func (p *Piece) Last() bool { return (p.Number+1)*PieceSize >= p.Total }
 
-func (*Piece) connection() uint64 { return 0 }
-
 // Append implements Command.
 func (p *Piece) Append(dst []byte) []byte { return append(p.AppendHead(dst), p.Data...) }
 

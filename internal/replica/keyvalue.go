@@ -36,8 +36,6 @@ type Put struct {
 // Always is the value of Put.If for a change without a condition.
 const Always = math.MaxUint64
 
-func (*Put) connection() uint64 { return 0 }
-
 // Append implements Command.
 func (c *Put) Append(dst []byte) []byte {
 	dst = appendString(append(dst, kindPut), c.Key)

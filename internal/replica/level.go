@@ -14,8 +14,6 @@ type Rise struct {
 	Promises []event.LevelPromise // sorted by the member that signed the promise
 }
 
-func (*Rise) connection() uint64 { return 0 }
-
 // Append implements Command.
 func (r *Rise) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(dst, kindRise), r.Level)

@@ -162,7 +162,10 @@ func (m *Machine) acceptNext(res *Result) bool {
 }
 
 func (m *Machine) execute(cmd Command, res *Result) Outcome {
-	s := m.members.nodes[res.Node].connections[cmd.connection()]
+	var s *session
+	if c, ok := cmd.(connectionCommand); ok {
+		s = m.members.nodes[res.Node].connections[c.connection()]
+	}
 	if s == nil {
 		return m.executeWithoutSession(cmd, res)
 	}

@@ -49,9 +49,6 @@ type Confirm struct {
 	Promise event.LevelPromise
 }
 
-func (*Approve) connection() uint64 { return 0 }
-func (*Confirm) connection() uint64 { return 0 }
-
 // Append implements Command.
 func (a *Approve) Append(dst []byte) []byte {
 	if dst = append(dst, kindApprove); a.List == nil {

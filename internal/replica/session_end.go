@@ -163,8 +163,6 @@ type Disconnect struct {
 	EndSession bool
 }
 
-func (*Disconnect) connection() uint64 { return 0 }
-
 // Append implements Command.
 func (c *Disconnect) Append(dst []byte) []byte {
 	if dst = appendString(append(dst, kindDisconnect), c.ClientID); c.EndSession {

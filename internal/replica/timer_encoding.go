@@ -38,8 +38,6 @@ func (d *decoder) address() netip.Addr {
 	return a
 }
 
-func (*CancelTimer) connection() uint64 { return 0 }
-
 // Append implements Command.
 func (c *CancelTimer) Append(dst []byte) []byte { return appendHead(dst, kindCancelTimer, c.ID) }
 

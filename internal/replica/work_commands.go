@@ -29,9 +29,6 @@ type RemoveQueue struct {
 	Name string
 }
 
-func (*SetQueue) connection() uint64    { return 0 }
-func (*RemoveQueue) connection() uint64 { return 0 }
-
 func (c *SetQueue) apply(m *Machine, _ *Result) Outcome {
 	// Each queue that an operator creates is charged to its own account. With one account for all of them, a user who fills one queue would
 	// use up the share of the others.

@@ -176,12 +176,5 @@ func (s *Snapshot) AddLast(e *event.Event) {
 	}
 }
 
-// EachEvent calls f for every event of the snapshot. It stops at the first error and returns it.
-func (s *Snapshot) EachEvent(f func(*event.Event) error) error {
-	for _, e := range slices.Concat(s.Events, s.Last) {
-		if err := f(e); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// AllEvents returns every event of the snapshot.
+func (s *Snapshot) AllEvents() []*event.Event { return slices.Concat(s.Events, s.Last) }

@@ -146,9 +146,8 @@ func TestASnapshotSurvivesTheWire(t *testing.T) {
 	if _, err := DecodeSnapshot(append(whole, 0), event.Domain{}); !errors.Is(err, ErrSnapshot) {
 		t.Fatalf("a byte too many: %v", err)
 	}
-	n := 0
-	if err := s.EachEvent(func(*event.Event) error { n++; return nil }); err != nil || n != len(s.Events)+len(s.Last) {
-		t.Errorf("%d events, %v", n, err)
+	if n := len(s.AllEvents()); n != len(s.Events)+len(s.Last) {
+		t.Errorf("%d events", n)
 	}
 }
 

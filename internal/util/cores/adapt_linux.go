@@ -13,7 +13,7 @@ import (
 // timer counts processor time, so it notices a burst at once, and never wakes an idle process.
 func Adapt(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") == "" {
-		adapt(ctx, used, workTimer(ctx))
+		adapt(ctx, Used, workTimer(ctx))
 	}
 }
 
@@ -29,7 +29,8 @@ func workTimer(ctx context.Context) (await func() bool) {
 	}
 }
 
-func used() time.Duration {
+// Used returns the processor time that the process has used so far.
+func Used() time.Duration {
 	var r unix.Rusage
 	_ = unix.Getrusage(unix.RUSAGE_SELF, &r) // cannot fail with these arguments
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())

@@ -16,13 +16,13 @@ func TestTheTimerExpiresWhileTheProcessWorks(t *testing.T) {
 			runtime.Gosched()
 		}
 	}()
-	await, before := workTimer(ctx), used()
+	await, before := workTimer(ctx), Used()
 	for range 3 {
 		if !await() {
 			t.Fatal("the timer does not expire")
 		}
 	}
-	if used() <= before {
+	if Used() <= before {
 		t.Error("the work is not counted")
 	}
 }
