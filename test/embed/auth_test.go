@@ -32,12 +32,12 @@ type device struct {
 	events chan string
 }
 
-type auther struct{ *device }
+type responder struct{ *device }
 
-func (a auther) Authenticate(p *paho.Auth) *paho.Auth {
+func (a responder) Authenticate(p *paho.Auth) *paho.Auth {
 	return a.auth(0x18, a.answer(string(p.Properties.AuthData)))
 }
-func (auther) Authenticated() {}
+func (responder) Authenticated() {}
 
 func (d *device) auth(code byte, data string) *paho.Auth {
 	return &paho.Auth{ReasonCode: code, Properties: &paho.AuthProperties{AuthMethod: d.method, AuthData: []byte(data)}}
@@ -47,7 +47,7 @@ func connectBy(t *testing.T, conn net.Conn, method string, answer func(string) s
 	t.Helper()
 	d := &device{t: t, method: method, answer: answer, events: make(chan string, 16)}
 	d.Client = paho.NewClient(paho.ClientConfig{
-		Conn: packets.NewThreadSafeConn(conn), AuthHandler: auther{d},
+		Conn: packets.NewThreadSafeConn(conn), AuthHandler: responder{d},
 		OnServerDisconnect: func(p *paho.Disconnect) { d.events <- fmt.Sprintf("DISCONNECT %x", p.ReasonCode) },
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){
 			func(p paho.PublishReceived) (bool, error) { d.events <- p.Packet.Topic; return true, nil },
