@@ -58,7 +58,8 @@ func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
 // mayGet reports whether the client may be sent a message. The argument queue names the message's work queue, or "".
 func (c *client) mayGet(m *replica.Message, queue string) bool {
 	if queue == "" {
-		return m.Direct || c.mayReceive(m.Topic, m.Properties)
+		unchecked := !c.checkDeliveries.Load() && !strings.HasPrefix(m.Topic, "$") // most deliveries; this saves them three calls
+		return unchecked || m.Direct || c.mayReceive(m.Topic, m.Properties)
 	}
 	if (!c.checkDeliveries.Load() || c.standing().rights.MayTake(c.user, c.id, queue, m.Topic)) && c.mayReceiveOriginal(m.Topic, m.Properties) {
 		return true
