@@ -28,6 +28,8 @@ func TestAStuckEventHookHoldsUpNothing(t *testing.T) {
 				t.Errorf("%d events wait, want %d; %d log lines", len(e.waiting), fit, logged.Len())
 			}
 			stop := e.start()
+			synctest.Wait()
+			to.Retained(m) // while the hook is stuck
 			stop()
 		})
 	}

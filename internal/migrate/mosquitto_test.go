@@ -71,6 +71,7 @@ func TestValues(t *testing.T) {
 		"persistence true":                      "allow-anonymous-login = true",
 		"\ufeffallow_anonymous\tfalse\r\n":      "allow-anonymous-login = false",
 		"listener 1883":                         "allow-anonymous-login = false",
+		"listener 1883 0.0.0.0":                 "2000::/3",
 		"listener 1883 ::1":                     "'[::1]:1883'",
 		"listener 1883\nsocket_domain ipv4":     "2000::/3",
 		"listener 80\nprotocol websockets":      "mqtt-addr = '127.0.0.1:0'",

@@ -3,6 +3,7 @@ package embed
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -110,7 +111,7 @@ func TestARenewalWithFewerRights(t *testing.T) {
 	if p := c.MustNext(); p.Type() != mqtt.TypeAuth {
 		t.Fatalf("the renewal is answered %+v", p)
 	}
-	if _, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "old"}); err == nil {
+	if _, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "old"}); !reflect.DeepEqual(err, &foxmq.ReasonError{Code: 0x87}) {
 		t.Error("PublishAs has the old rights")
 	}
 	for _, topic := range []string{"old", "new"} {

@@ -47,7 +47,7 @@ func connectBy(t *testing.T, conn net.Conn, method string, answer func(string) s
 	t.Helper()
 	d := &device{t: t, method: method, answer: answer, events: make(chan string, 16)}
 	d.Client = paho.NewClient(paho.ClientConfig{
-		Conn: packets.NewThreadSafeConn(conn), AuthHandler: responder{d},
+		Conn: packets.NewThreadSafeConn(conn), AuthHandler: responder{d}, PacketTimeout: kit.Patience,
 		OnServerDisconnect: func(p *paho.Disconnect) { d.events <- fmt.Sprintf("DISCONNECT %x", p.ReasonCode) },
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){
 			func(p paho.PublishReceived) (bool, error) { d.events <- p.Packet.Topic; return true, nil },

@@ -54,7 +54,7 @@ func TestHooksObserveTheCluster(t *testing.T) {
 		kit.Must(t, err)
 	}
 	for expiry := range uint32(2) { // a session of the node that leaves politely, then one of the cluster that does not
-		c := paho.NewClient(paho.ClientConfig{Conn: packets.NewThreadSafeConn(dialTCP(t, cluster.Server(0))), EnableManualAcknowledgment: true})
+		c := paho.NewClient(paho.ClientConfig{Conn: packets.NewThreadSafeConn(dialTCP(t, cluster.Server(0))), EnableManualAcknowledgment: true, PacketTimeout: kit.Patience})
 		id := fmt.Sprint("c", expiry)
 		_, err := c.Connect(ctx, &paho.Connect{
 			ClientID: id, WillMessage: &paho.WillMessage{Topic: "will", Payload: []byte("x"), Retain: true},
@@ -219,7 +219,6 @@ func TestABackupIsRestoredAndEventsAreNotRepeated(t *testing.T) {
 }
 
 func TestHooksMayCallTheServer(t *testing.T) {
-	t.Parallel()
 	var server atomic.Pointer[foxmq.Server]
 	results := make(chan string, 16)
 	call := func(ctx context.Context) {
@@ -237,7 +236,7 @@ func TestHooksMayCallTheServer(t *testing.T) {
 	ready(t, s)
 	enter(t, dialTCP(t, s), "c", "", "", mqtt.Success).MustSend(&mqtt.Publish{Topic: "r", Payload: []byte("x"), Retain: true})
 	expect(t, results, "<nil>", "<nil>", "<nil>")
-	if _, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "$delayed/1/t"}); err == nil {
+	if _, err := s.PublishAs(kit.Context(t), "c", foxmq.Message{Topic: "$delayed/1/t"}); !reflect.DeepEqual(err, &foxmq.ReasonError{Code: 0x90}) {
 		t.Error("a delayed message is accepted, and will never arrive")
 	}
 }

@@ -36,7 +36,7 @@ var configurations = map[string]struct {
 	lost    map[string]string
 }{
 	"container": {
-		text: "persistence true\nlog_dest stdout\nlistener P1 0.0.0.0\nallow_anonymous true",
+		text: "persistence true\nlog_dest stdout\nlistener P1 127.0.0.1\nallow_anonymous true",
 		yes:  []string{"HOST:P1 c a 1", "any:thing@HOST:P1 c a 1"},
 	},
 	"includes": {
@@ -62,7 +62,7 @@ var configurations = map[string]struct {
 		lost: map[string]string{"ann:x@HOST:P1 c home/a 1": "no rights until mosquitto_passwd"},
 	},
 	"web": {
-		text: "password_file passwd\nlistener P1 127.0.0.1\nlistener P2" + serverTLS + "tls_version tlsv1.2\nlistener P3\nprotocol websockets" + serverTLS,
+		text: "password_file passwd\nlistener P1 127.0.0.1\nlistener P2 127.0.0.1" + serverTLS + "tls_version tlsv1.2\nlistener P3 127.0.0.1\nprotocol websockets\nsocket_domain ipv4" + serverTLS,
 		yes:  []string{"ann:secret@HOST:P1 c a 1", "mqtts://ann:secret@HOST:P2 c a 1", "wss://ann:secret@HOST:P3 c a 1"},
 		no:   []string{"mqtts://HOST:P2 cert a 1", "wss://HOST:P3 c a 1", "ann:secret@HOST:P2 c a 1"},
 	},
@@ -95,13 +95,13 @@ var configurations = map[string]struct {
 		lost: map[string]string{"HOST:P1 plant-1 a 2000": "max-packet-size = 2000 (bytes, with topic and properties)"},
 	},
 	"port last": {
-		text: "listener P2 127.0.0.1\nprotocol websockets\nport P1\nbind_address 127.0.0.1\npassword_file passwd",
+		text: "listener P2 127.0.0.1\nprotocol websockets\nsocket_domain ipv4\nport P1\nbind_address 127.0.0.1\npassword_file passwd",
 		yes:  []string{"ann:secret@HOST:P1 c a 1", "ws://ann:secret@HOST:P2 c a 1"}, no: []string{"HOST:P1 c a 1"},
 	},
 	"sockets": {
-		text: "allow_anonymous true\nlistener P1 127.0.0.1 # sensors\nlistener P2\nprotocol websockets\nlistener P3 127.0.0.1\nlistener 0 s",
+		text: "allow_anonymous true\nlistener P1 127.0.0.1 # sensors\nlistener P2 127.0.0.1\nprotocol websockets\nsocket_domain ipv4\nlistener P3 127.0.0.1\nlistener 0 s",
 		yes:  []string{"HOST:P1 c a 1", "ws://HOST:P2 c a 1", "unix://DIR/s c a 1"},
-		lost: map[string]string{"HOST:P3 c a 1": ":5: listener: left out"},
+		lost: map[string]string{"HOST:P3 c a 1": ":6: listener: left out"},
 	},
 }
 
