@@ -105,8 +105,11 @@ func (d *Driver) plan() (plan, bool) {
 //   - If there are new events from a supermajority, this node included, the limit does not apply. Otherwise, after a partition
 //     heals, nodes that have all reached the limit would wait for each other for ever.
 func (d *Driver) capped() bool {
-	return d.window.unorderedEvents > 0 && d.creator.unseen.count()+1 < d.quorum &&
-		d.unechoed() >= uint64(d.policy.MaxUnechoed)
+	limit := uint64(d.policy.MaxUnechoed)
+	if d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median && d.cfg.Source.Waiting() {
+		limit *= 3 // while rounds are decided, a busy member needs nine events in a round trip, or later transactions overtake its own
+	}
+	return d.window.unorderedEvents > 0 && d.creator.unseen.count()+1 < d.quorum && d.unechoed() >= limit
 }
 
 // unechoed counts the own events after the last one that a supermajority, this node included, has echoed.

@@ -22,3 +22,18 @@ func TestNextTickWaitsForBreath(t *testing.T) {
 		t.Errorf("it made %d events", len(n.made))
 	}
 }
+
+// A busy member's transactions must not wait for the peers' events, or later transactions of those peers would come first.
+func TestABusyMemberDoesNotWaitForEchoes(t *testing.T) {
+	c := startCluster(t, 4, 40*ms, Limits{})
+	c.keepBusy(5000 * ms)
+	own := &c.nodes[0].creator
+	before := own.seq
+	for range 2000 {
+		c.submit(0, 1)
+		c.run(ms)
+	}
+	if made, due := int64(own.seq-before), 2000*ms/(own.interval/2); made < due*9/10 {
+		t.Errorf("it made %d of the %d events that were due", made, due)
+	}
+}

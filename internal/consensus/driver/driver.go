@@ -107,7 +107,7 @@ type Policy struct {
 	// MaxPayload is the limit passed to Source.Fill, in bytes; default 1 MiB.
 	MaxPayload int
 	// MaxUnechoed is how many own events may follow the last one that a supermajority has echoed, that is, used as an ancestor
-	// of their events; default 4.
+	// of their events; default 4. Driver.capped has the exceptions.
 	MaxUnechoed int
 	// BusyTips and IdleTips are the intervals, in ns, at which tips (the newest known event of each creator) are sent to a peer while
 	// there are new events and while there are none; defaults 500 ms and 2 s. Members' timers are offset by their index.
