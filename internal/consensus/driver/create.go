@@ -99,15 +99,15 @@ func (d *Driver) plan() (plan, bool) {
 }
 
 // capped reports whether events that are not urgent (reasons (c) and (d); see Driver.plan) must wait because too many own events are not
-// echoed yet. A peer echoes an event by creating a descendant of it. There are two exceptions:
+// echoed yet. A peer echoes an event by creating a descendant of it. The limit is higher while rounds are decided, and has two exceptions:
 //
 //   - If all transactions are ordered, no peer has a reason to create events, so new transactions must not wait for an echo.
 //   - If there are new events from a supermajority, this node included, the limit does not apply. Otherwise, after a partition
 //     heals, nodes that have all reached the limit would wait for each other for ever.
 func (d *Driver) capped() bool {
 	limit := uint64(d.policy.MaxUnechoed)
-	if d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median && d.cfg.Source.Waiting() {
-		limit *= 3 // while rounds are decided, a busy member needs nine events in a round trip, or later transactions overtake its own
+	if d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median && d.cfg.Source.Waiting() { // a round takes two delays
+		limit *= 3 // a busy member needs about nine events in a round trip, or later transactions overtake its own
 	}
 	return d.window.unorderedEvents > 0 && d.creator.unseen.count()+1 < d.quorum && d.unechoed() >= limit
 }

@@ -36,4 +36,8 @@ func TestABusyMemberDoesNotWaitForEchoes(t *testing.T) {
 	if made, due := int64(own.seq-before), 2000*ms/(own.interval/2); made < due*9/10 {
 		t.Errorf("it made %d of the %d events that were due", made, due)
 	}
+	c.cut[0], before = true, own.seq
+	if c.keepBusy(3000 * ms); own.seq-before > 3*defaultMaxUnechoed {
+		t.Errorf("it made %d events without a quorum", own.seq-before)
+	}
 }
