@@ -78,7 +78,8 @@ func TestAuth(t *testing.T) {
 			&mqtt.Auth{Code: mqtt.ContinueAuthentication, AuthMethod: "other"}: "8c",
 			&mqtt.Auth{Code: mqtt.ContinueAuthentication, AuthMethod: method}:  "86",
 			&mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: method}:          "82",
-			&mqtt.Publish{Topic: "t"}:                                          "82",
+
+			&mqtt.Publish{Topic: "t"}: "82",
 		} {
 			p = s.connect(mqtt.Connect{AuthMethod: method, AuthData: first})
 			p.send(packet)
