@@ -121,7 +121,7 @@ func (i *instance) connectParts() error {
 		return err
 	}
 	i.members = i.newMembers()
-	i.filler = history.NewFiller(i.history, i.members, i.node.Do)
+	i.filler = history.NewFiller(i.history, i.members, func() []int { return i.node.Node().Leavers() }, i.node.Do)
 	i.tracer = trace.New(i.members, i.node.Graph(), i.poolCounts)
 	listen := i.options.ClusterAddr
 	if listen == "" && id.Book() != nil {

@@ -98,8 +98,12 @@ func (r *runner) watchGaps(ctx context.Context) {
 	}
 }
 
-// available returns the first stream index, at or after position, that this node's history has or that the stream has yet to reach.
+// available returns the first stream index, at or after position, that this node's history has or may still fetch, or that the stream has
+// yet to reach.
 func (r *runner) available(position uint64) uint64 {
+	if r.cfg.History.Fetching(position) {
+		return position
+	}
 	next := r.cfg.History.Last() + 1
 	for _, have := range r.cfg.History.Ranges() {
 		if have.Last >= position {

@@ -47,6 +47,7 @@ func (o *owner) read(ctx context.Context) error {
 		}
 		var records []*connector.Record
 		next, err := c.scan(ctx, from, func(index uint64, e *leaf.Entry) { records = o.appendRecords(records, index, e) })
+		unfinished, _ := o.window.progress()
 		switch s := o.state(); {
 		case s.Config != o.spec.Config: // the configuration has changed; a new runner continues with the new rules
 			return errChanged
@@ -54,6 +55,8 @@ func (o *owner) read(ctx context.Context) error {
 			o.window.add(records, next)
 		case s.Position > from:
 			o.window.skip(connector.RecordID{Index: s.Position})
+		case unfinished < from: // send all that comes before a gap, so that only the gap is skipped
+			pace.Sleep(ctx, tick)
 		case ctx.Err() == nil:
 			return fmt.Errorf("read the stream: %w", err)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -22,7 +23,8 @@ const (
 	retryUnavailable = 15 * time.Second
 )
 
-// Filler fetches the segments that a Store lacks from the other members, and answers their requests.
+// Filler fetches the segments that a Store lacks from the other members, and answers their requests. It also asks the members that
+// were removed last, since they may be the only ones that have a part.
 //
 // A gap, a range of missing indexes, is filled from its newest index backwards. This node already knows the Merkle tree's edge (the hashes
 // along its right side) after the gap. If hashing a fetched segment results in that edge, the segment's entries and the edge before it are
@@ -30,6 +32,7 @@ const (
 type Filler struct {
 	store    *Store
 	members  *rpc.Members
+	leavers  func() []int
 	do       func(func(*replica.Machine)) error
 	question *rpc.Question[segmentRequest, segmentAnswer]
 	source   int // the member that is asked first, because it sent the last valid segment
@@ -46,12 +49,13 @@ type segmentAnswer struct {
 	Data  []byte `json:"data"`
 }
 
-// NewFiller returns the Filler of a store. The argument do must run a function on the goroutine that applies transactions.
-func NewFiller(s *Store, members *rpc.Members, do func(func(*replica.Machine)) error) *Filler {
+// NewFiller returns the Filler of a store. The argument leavers returns the numbers under which the members that were removed last can be
+// asked. The argument do must run a function on the goroutine that applies transactions.
+func NewFiller(s *Store, members *rpc.Members, leavers func() []int, do func(func(*replica.Machine)) error) *Filler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fetches = true
-	return &Filler{store: s, members: members, do: do, question: rpc.Define(members, "segment", s.serve), source: -1}
+	return &Filler{store: s, members: members, leavers: leavers, do: do, question: rpc.Define(members, "segment", s.serve), source: -1}
 }
 
 func (s *Store) serve(_ context.Context, w *segmentRequest) (segmentAnswer, error) {
@@ -76,16 +80,64 @@ func (s *Store) fetching(index uint64) bool {
 	return s.fetches && s.wants(index) && i < len(s.segments) && !s.segments[i].unavailable
 }
 
+// gaps yields the gaps that the store would keep, newest first, each with the segment after it. The caller holds mu.
+func (s *Store) gaps(yield func(Range, *segment) bool) {
+	for i, g := range slices.Backward(s.segments) {
+		gap := Range{1, g.first - 1}
+		if i > 0 {
+			gap.First = s.segments[i-1].last + 1
+		}
+		if s.resumed && gap.First <= gap.Last && s.wants(gap.Last) && !yield(gap, g) {
+			return
+		}
+	}
+}
+
+// Fetching reports whether this node lacks the index or a later one, and may still get it from another node.
+func (s *Store) Fetching(from uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for gap, above := range s.gaps {
+		if s.fetches && gap.Last >= from && (s.newLeaver || !above.unavailable) {
+			return true
+		}
+	}
+	return false
+}
+
+// TakeOver records that a removed member waits to hand its history over, and reports whether this node has all that it can get.
+func (s *Store) TakeOver(leaver int) (done bool) {
+	s.mu.Lock()
+	if !slices.Contains(s.leavers, leaver) {
+		s.leavers, s.newLeaver = append(s.leavers, leaver), true
+	}
+	resumed := s.resumed
+	s.mu.Unlock()
+	return resumed && !s.Fetching(1)
+}
+
+// awaits reports whether a gap waits for a removed member that does not answer. Most of them have stopped for good, so it waits only if
+// this one was there lately, or if a bridge would lose messages.
+func (s *Store) awaits(leaver int, gap Range) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	held := s.held.Load()
+	return held > 0 && held <= gap.Last || slices.Contains(s.leavers, leaver)
+}
+
 // nextGap returns the newest gap that is due to be fetched, the segment after the gap, and a snapshot of that segment. The segments are nil
 // if there is no such gap.
 func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, g := range slices.Backward(s.segments) {
-		if gap = (Range{1, g.first - 1}); i > 0 {
-			gap.First = s.segments[i-1].last + 1
+	if s.newLeaver { // it may have what nobody had so far
+		for _, g := range s.gaps {
+			g.unavailable, g.firstFailure, g.retry = false, time.Time{}, time.Time{}
 		}
-		if s.resumed && gap.First <= gap.Last && s.wants(gap.Last) && time.Now().After(g.retry) {
+		s.newLeaver = false
+	}
+	for gap, g := range s.gaps {
+		if time.Now().After(g.retry) {
 			return gap, g, new(*g)
 		}
 	}
@@ -135,15 +187,20 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 		return err
 	}
 	failure, offered := errNobody, answers{gap: gap, edge: edge, enough: (len(f.members.Numbers())-1)/3 + 1}
-	for _, member := range f.peers() {
+	peers := f.peers()
+	for i, member := range append(peers, f.leavers()...) {
+		witnesses, left := &offered, i >= len(peers)
+		if left { // it is not among the f+1 who vouch for what cannot be proven
+			witnesses = &answers{gap: gap, edge: edge, enough: math.MaxInt}
+		}
 		p, err := f.question.One(ctx, member, &segmentRequest{gap.Last})
-		if err != nil {
+		if err != nil && (!left || f.store.awaits(member, gap)) {
 			failure = err
 		}
 		if err != nil || p.First == 0 {
 			continue
 		}
-		switch g, err := f.check(&offered, &p); {
+		switch g, err := f.check(witnesses, &p); {
 		case g != nil:
 			f.source = member
 			return f.store.addFetched(g)

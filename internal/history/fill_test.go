@@ -3,13 +3,17 @@ package history
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -18,20 +22,26 @@ import (
 )
 
 // fillFrom runs a store, whose other members are these, until the test ends.
-func (s *stream) fillFrom(store *Store, others ...*Store) {
+func (s *stream) fillFrom(store *Store, others ...*Store) { s.fillWithLeavers(store, others, nil) }
+
+// fillWithLeavers is fillFrom, where the first stores of others are those of removed members. They answer while they are marked as up.
+func (s *stream) fillWithLeavers(store *Store, others []*Store, up []atomic.Bool) {
 	var members []*rpc.Members
 	var numbers []int
 	var own *Filler
 	for i, each := range append(others, store) {
 		numbers = append(numbers, i)
 		members = append(members, rpc.New(rpc.Config{
-			Self: i, Numbers: func() []int { return numbers },
+			Self: i, Numbers: func() []int { return numbers[len(up):] },
 			Request: func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
+				if peer < len(up) && !up[peer].Load() {
+					return nil, errors.New("not connected")
+				}
 				var answer bytes.Buffer
 				return io.NopCloser(&answer), members[peer].Serve(ctx, i, request, &answer)
 			},
 		}))
-		own = NewFiller(each, members[i], func(f func(*replica.Machine)) error { f(s.m); return nil })
+		own = NewFiller(each, members[i], func() []int { return numbers[:len(up)] }, func(f func(*replica.Machine)) error { f(s.m); return nil })
 	}
 	var running sync.WaitGroup
 	running.Go(func() { own.Run(s.t.Context()) })
@@ -58,6 +68,47 @@ func TestGapsAndDamageAreFilled(t *testing.T) {
 	s.until(3500)
 	if erased := s.expect(back, 1); erased != 1 || !back.Has(1) {
 		t.Errorf("%d erased, ranges %v", erased, back.Ranges())
+	}
+}
+
+func TestRemovedMemberHandsOverWhatNoMemberHas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStream(t, small)
+		s.until(1000)
+		store, up := s.open(small), make([]atomic.Bool, 1)
+		s.fillWithLeavers(store, s.stores[:1], up)
+		if first := gapAt(t, store, 500); first != 1001 || store.Fetching(1) {
+			t.Fatalf("without the removed member, the first index is %d", first)
+		}
+		if up[0].Store(true); store.TakeOver(0) {
+			t.Fatal("the removed member may stop before it was asked")
+		}
+		time.Sleep(2 * tick)
+		if !store.TakeOver(0) || s.expect(store, plain+1) > 0 {
+			t.Errorf("ranges %v", store.Ranges())
+		}
+		if store.Has(plain) {
+			t.Error("a removed member has vouched for entries without a tree")
+		}
+	})
+}
+
+func TestBacklogWaitsForARemovedMemberThatIsDown(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			bridged := Config{Held: func(*replica.Machine) uint64 { return 50 }}
+			s := newStream(t, bridged)
+			s.until(100)
+			store, up := s.open(bridged), make([]atomic.Bool, 1)
+			s.fillWithLeavers(store, s.stores[:1], up)
+			if time.Sleep(gapWait / 2); !store.Fetching(50) {
+				t.Fatal("the backlog was given up")
+			}
+			up[0].Store(returns)
+			if time.Sleep(gapWait); store.Fetching(50) || store.Has(50) != returns {
+				t.Errorf("the member returns: %t; ranges %v", returns, store.Ranges())
+			}
+		})
 	}
 }
 

@@ -96,6 +96,9 @@ type Store struct {
 	erasing  []uint64      // indexes whose segments may still have erased payloads
 	changed  chan struct{} // closed at the next change, to wake readers; nil if none waits
 	counts   Stats
+
+	leavers   []int // the removed members that have offered their history
+	newLeaver bool  // one of them has come since the Filler last looked for a gap
 }
 
 // Open opens a history. Files that cannot be used are logged and treated as missing, since a damaged history must not stop a node.

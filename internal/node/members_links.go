@@ -136,17 +136,19 @@ func (l *links) ask(ctx context.Context, via Transport, peer int) {
 }
 
 // serve answers a transfer.AskLinks request: whether this node has a state of the peer's epoch or a later one, and the links from that
-// epoch on.
-func (l *links) serve(request []byte, answer io.Writer) error {
+// epoch on. A removed member stops when enough members have the state, so it hears that only once its history is not needed either.
+func (l *links) serve(peer int, request []byte, answer io.Writer) error {
 	at, size := binary.Uvarint(request[1:])
 	if size <= 0 {
 		return codec.ErrMalformed
 	}
 	b := []byte{0}
-	if l.node.epoch >= at && !l.node.lacksState() {
+	n := l.node
+	leavers, former := n.Leavers(), peer-len(n.peers)
+	if n.epoch >= at && !n.lacksState() && (former < 0 || former >= len(leavers) || n.cfg.History.TakeOver(leavers[former])) {
 		b[0] = 1
 	}
-	all := slices.Concat(l.node.notes.Links, l.known())
+	all := slices.Concat(n.notes.Links, l.known())
 	_, err := answer.Write(epoch.AppendLinks(b, all[min(at, uint64(len(all))):]))
 	return err
 }

@@ -90,7 +90,18 @@ func (n *Node) memberField(peer int) zap.Field {
 	return zap.Skip() // a learner that has just been dropped
 }
 
-// Request sends a request to the member with that number.
+// Leavers returns numbers for the members that the current list has removed, in the order of PeerSet.Peers. They are above all member
+// numbers, since a newcomer may have taken over the number of the member that it replaces.
+func (n *Node) Leavers() (numbers []int) {
+	if len(n.lists) > 1 {
+		for i := range n.lists[len(n.lists)-2].Without(n.list) {
+			numbers = append(numbers, int(n.list.Number)*event.MaxMembers+i)
+		}
+	}
+	return numbers
+}
+
+// Request sends a request to the member with that number, or to one of Leavers.
 func (n *Node) Request(ctx context.Context, member int, request []byte) (io.ReadCloser, error) {
 	if !n.member() {
 		return nil, errors.New("this node is not a member; ask a node that is a member")
@@ -98,5 +109,9 @@ func (n *Node) Request(ctx context.Context, member int, request []byte) (io.Read
 	if !pace.Await(ctx, n.transportSet) {
 		return nil, ctx.Err()
 	}
-	return n.transport.Request(ctx, n.list.Slot(member), request)
+	peer := n.list.Slot(member)
+	if i := slices.Index(n.Leavers(), member); i >= 0 {
+		peer = len(n.peers) + i
+	}
+	return n.transport.Request(ctx, peer, request)
 }

@@ -58,7 +58,7 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 		}
 		return err
 	case request[0] == transfer.AskLinks:
-		return n.links.serve(request, answer)
+		return n.links.serve(peer, request, answer)
 	case request[0] == transfer.AskFeed:
 		return n.server.serveFeed(ctx, request, answer)
 	case request[0] == transfer.AskReady:

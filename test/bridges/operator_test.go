@@ -269,6 +269,40 @@ func TestStreamIsGone(t *testing.T) {
 	s.run("(gone)", "list")
 }
 
+func TestGapInsideTheBacklogIsSkipped(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 1), sides.Webhook(t)
+	hook.Stop()
+	s.apply(hookConfig, hook.Addr, "")
+	var segments []string
+	for _, payload := range []string{"before", "lost", "after"} {
+		s.say("out/a", payload)
+		if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK { // for its checkpoint
+			t.Fatalf("%d %s", code, answer)
+		}
+		s.Terminate(0)
+		var err error
+		segments, err = filepath.Glob(filepath.Join(s.DataDir(0), store.HistoryDir, "*.seg"))
+		s.check(err)
+		if payload != "after" {
+			s.Restart(0)
+			s.WaitReady(0)
+		}
+	}
+	for _, file := range segments {
+		content, err := os.ReadFile(file)
+		if s.check(err); bytes.Contains(content, []byte("lost")) {
+			s.check(os.Remove(file))
+		}
+	}
+	s.Restart(0)
+	s.WaitReady(0)
+	hook.Start()
+	arrives(t, hook, "a", "before")
+	arrives(t, hook, "a", "after")
+	s.run("(gone)", "list")
+}
+
 // The owner is replaced by a node with an empty disk, which is then the only one with the secret.
 func TestNewcomerFetchesTheBacklog(t *testing.T) {
 	if !*full {
