@@ -53,6 +53,7 @@ type claiming struct {
 	held       atomic.Int32      // the number of names that the client has been told that it holds
 	ending     sync.Once         // sets byClient
 	byClient   bool              // the client has ended the connection
+	broken     atomic.Bool       // the socket has reported a failure that the client has not caused; overrides byClient
 	lastActive int64             // when the writer last had work, apart from the final packet; guarded by outbox.mu
 }
 
@@ -209,13 +210,15 @@ func (c *client) recheckClaim(name string) bool {
 // QUIC connection also returns after a time-out.
 var endsByClient = []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, syscall.ECONNRESET, syscall.EPIPE}
 
-// noteEnd records whether the client has ended the connection. Only the first error of a read or write counts: a socket reports a time-out
-// once, and from then on behaves as if the client had closed it.
+// noteEnd records whether the client has ended the connection. The first error of a read or write decides, unless the socket has failed:
+// it reports a time-out to either the reader or the writer, and the other one, which may be faster, sees a close by the client.
 func (c *client) noteEnd(err error) {
 	if all := c.claiming.Load(); all != nil {
-		all.ending.Do(func() {
-			all.byClient = slices.ContainsFunc(endsByClient, func(end error) bool { return errors.Is(err, end) })
-		})
+		byClient := slices.ContainsFunc(endsByClient, func(end error) bool { return errors.Is(err, end) })
+		all.ending.Do(func() { all.byClient = byClient })
+		if _, ofSocket := errors.AsType[syscall.Errno](err); ofSocket && !byClient {
+			all.broken.Store(true)
+		}
 	}
 }
 
@@ -232,7 +235,7 @@ func (c *client) closure() *replica.Closure {
 	if all == nil {
 		return nil
 	}
-	report := &replica.Closure{ByClient: all.byClient, Held: int(all.held.Load())}
+	report := &replica.Closure{ByClient: all.byClient && !all.broken.Load(), Held: int(all.held.Load())}
 	o := &c.outbox
 	o.mu.Lock()
 	defer o.mu.Unlock()

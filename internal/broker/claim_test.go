@@ -183,6 +183,33 @@ func TestASocketThatTimesOutIsNotClosedByTheClient(t *testing.T) {
 	})
 }
 
+// slowToFail is a socket whose writes get their time-out only after its reader has seen the end of input.
+type slowToFail struct{ *unreachable }
+
+func (s slowToFail) Write(p []byte) (int, error) {
+	if s.timedOut.Load() {
+		s.Close()
+		time.Sleep(time.Millisecond)
+	}
+	return s.unreachable.Write(p)
+}
+
+func TestTheWritersTimeOutCountsAfterTheEndOfInput(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		socket := &unreachable{}
+		holder := k.attach("holder", mqtt.V5, func(c net.Conn) net.Conn { socket.Conn = c; return slowToFail{socket} })
+		holder.connect(aliveFor(10))
+		holder.claim("x")
+		holder.hears("CONNACK 00", "SUBACK #1 01", held)
+		next := k.join("next", mqtt.V5, aliveFor(3000))
+		next.claim("x")
+		next.hears("SUBACK #1 01", waiting)
+		socket.timedOut.Store(true)
+		holder.send(&mqtt.Pingreq{})
+		next.holdsAfter(20 * time.Second)
+	})
+}
+
 // Some libraries send no PINGREQ while messages arrive.
 func TestTheLeaseCountsFromTheLastPacket(t *testing.T) {
 	playAgreement(t, broker.Config{}, func(k *kit) {

@@ -77,6 +77,9 @@ func (c *client) end(err error) {
 	c.noteEnd(err)
 	c.close(c.reason(err))
 	sentDisconnect := errors.Is(err, errDisconnect) || errors.Is(err, errKeepWill)
+	if all := c.claiming.Load(); all != nil && all.byClient && !sentDisconnect {
+		c.outbox.awaitWriter() // it may have got the socket's time-out; see noteEnd
+	}
 	if c.served && !c.endIsUrgent(sentDisconnect) && !errors.Is(err, errHook) { // a stuck hook still uses the read buffer
 		c.source.ReleaseEmptyBuffer()
 		c.broker.departures.Wait(c.broker.quit, c.streamKey)

@@ -216,9 +216,9 @@ func (o *outbox) writeAll(rest []byte) error {
 // writePiece writes to the connection. A plain socket usually accepts everything at once, and then needs no deadline.
 func (o *outbox) writePiece(piece []byte) (int, error) {
 	c := o.client
-	n := c.source.WriteNow(piece)
-	if n == len(piece) {
-		return n, nil
+	n, err := c.source.WriteNow(piece)
+	if n == len(piece) || err != nil {
+		return n, err
 	}
 	c.source.Deadlines.SetWrite(time.Now().Add(c.broker.config.WriteTimeout))
 	more, err := c.conn.Write(piece[n:])

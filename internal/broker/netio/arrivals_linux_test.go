@@ -1,6 +1,9 @@
 package netio
 
 import (
+	"errors"
+	"net"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,4 +41,26 @@ func TestAReaderSleepsUntilEarlierInputIsHandled(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A reset stands for a time-out here: a socket reports either to one call only.
+func TestASocketsErrorIsNotLost(t *testing.T) {
+	for name, use := range map[string]func(*Source) error{
+		"read":  func(s *Source) error { _, err := s.Next(); return err },
+		"write": func(s *Source) error { _, err := s.WriteNow([]byte{0}); return err },
+	} {
+		ours, theirs := sockets(t)
+		var s Source
+		s.Init(ours, idleOwner{}, 100, fair.NewTurns(1, TurnWork), fair.Key{Client: 1})
+		s.SetIdleTimeout(0)
+		if s.park(); !s.Silent() {
+			t.Fatal("a new socket is not silent")
+		}
+		kit.Must(t, theirs.(*net.TCPConn).SetLinger(0))
+		theirs.Close()
+		kit.Await(t, "the reset", func() bool { return !s.Silent() })
+		if err := use(&s); !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("a %s gives %v, want the reset", name, err)
+		}
+	}
 }

@@ -261,10 +261,10 @@ func (s *Source) EndWatch() {
 }
 
 // WriteNow writes as much as the connection accepts without blocking, which is nothing unless it is a plain socket. Any goroutine may call
-// it. It ignores errors: the caller gets the same error when it writes the rest.
-func (s *Source) WriteNow(p []byte) (n int) {
+// it. The caller must not drop the error: a socket reports a time-out only once.
+func (s *Source) WriteNow(p []byte) (n int, err error) {
 	if raw := s.buffer.raw; raw != nil {
-		_ = raw.Control(func(fd uintptr) { n = writeNow(fd, p) })
+		_ = raw.Control(func(fd uintptr) { n, err = writeNow(fd, p) }) // fails if the socket is closed, which the next write reports
 	}
-	return n
+	return n, err
 }

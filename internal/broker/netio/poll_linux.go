@@ -49,7 +49,7 @@ func (p poll) ready(fds []int) (n int) {
 	return max(n, 0)
 }
 
-// hasInput reports whether a socket has unread bytes. Unlike peek, it leaves the socket's error for the reader.
+// hasInput reports whether a socket has unread bytes. It leaves the socket's error for the reader.
 func hasInput(fd int) bool {
 	n, err := unix.IoctlGetInt(fd, unix.SIOCINQ)
 	return n != 0 || err != nil

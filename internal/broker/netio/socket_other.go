@@ -14,4 +14,4 @@ func peek(syscall.RawConn, []byte) ([]byte, bool) { return nil, false }
 
 func readNow(uintptr, []byte) (int, error) { return 0, errors.ErrUnsupported }
 
-func writeNow(uintptr, []byte) int { return 0 }
+func writeNow(uintptr, []byte) (int, error) { return 0, nil }

@@ -7,15 +7,22 @@ import (
 	"io"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // canReadNow says whether readNow works.
 const canReadNow = true
 
 // peek returns the unread input of a socket without consuming it. The second result (all) is false if buf is full or the connection has
-// ended.
+// ended. It leaves a pending error to the reader: a socket reports that only once, and then looks as if the client had closed it.
 func peek(socket syscall.RawConn, buf []byte) (input []byte, all bool) {
 	_ = socket.Control(func(fd uintptr) { // fails if the socket is closed
+		state := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
+		if _, err := unix.Poll(state, 0); err != nil || state[0].Revents != unix.POLLIN {
+			all = err == nil && state[0].Revents == 0
+			return
+		}
 		n, _, err := syscall.Recvfrom(int(fd), buf, syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 		input, all = buf[:max(n, 0)], n > 0 && n < len(buf) || errors.Is(err, syscall.EAGAIN)
 	})
@@ -39,8 +46,11 @@ func readNow(fd uintptr, p []byte) (int, error) {
 	}
 }
 
-// writeNow writes as much as a socket accepts without blocking, and ignores errors.
-func writeNow(fd uintptr, p []byte) int {
-	n, _ := syscall.Write(int(fd), p)
-	return max(n, 0)
+// writeNow writes as much as a socket accepts without blocking.
+func writeNow(fd uintptr, p []byte) (int, error) {
+	n, err := syscall.Write(int(fd), p)
+	if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EINTR) {
+		err = nil
+	}
+	return max(n, 0), os.NewSyscallError("write", err)
 }
