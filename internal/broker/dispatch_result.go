@@ -112,6 +112,8 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 		q.answer()
 		d.replaySystemAll(q)
 		q.recheck()
+		q.client.publisher.snapshots.Add(-q.kept)
+		q.client.publisher.caughtUp.Raise()
 		if q.from != nil {
 			q.client.startHistoryReader()
 		}

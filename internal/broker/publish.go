@@ -21,7 +21,7 @@ import (
 type publisher struct {
 	client     *client
 	unapplied  atomic.Int32   // publishes that are submitted or wait to be, and have no result yet
-	snapshots  atomic.Int32   // bytes of local subscriptions with foxmq-snapshot that wait to be ordered
+	snapshots  atomic.Int32   // bytes of snapshots and other requests that wait to be ordered, beyond what the stream counts
 	caughtUp   pace.Signal    // raised when unapplied falls to 0, and when a snapshot is ordered
 	unreleased *unreleasedIDs // nil unless a resumed session awaits PUBRELs; set before the client is admitted
 

@@ -18,6 +18,7 @@ type request struct {
 	undecided     []int             // the indexes in q.ordered that have no result yet; owned by the apply goroutine
 	unapplied     int               // commands for q.ordered that were not applied yet; owned by the apply goroutine
 	size          int               // the bytes that all filters and user properties of the packet count while it waits
+	kept          int32             // the bytes that publisher.snapshots counts until q.ordered is applied
 	isUnsubscribe bool              // the packet is an UNSUBSCRIBE
 	order         bool              // the user property foxmq-order asks for the position of each message
 	sender        bool              // the user property foxmq-sender asks for the publisher of each message
@@ -138,6 +139,12 @@ func (c *client) perform(q *request, w requestSteps) error {
 func (c *client) submitReplicated(q *request, w requestSteps) {
 	rest := filterChunks(q.ordered, w.filter)
 	q.undecided, q.unapplied = q.ordered, len(rest)
+	// The stream does not count the request's other filters. One byte at least is counted, so that historyReading waits for the request.
+	if len(rest) > 0 && (q.snapshots != nil || c.persistent && (c.gapless.Load() || len(q.ordered) < len(q.codes))) {
+		q.kept = int32(min(max(q.size-w.size(q.ordered), 1), maxUnorderedSnapshots+1))
+		c.publisher.snapshots.Add(q.kept)
+		defer c.awaitSnapshots(maxUnorderedSnapshots) //nolint:errcheck // fails only if the connection is closing
+	}
 	for _, indexes := range rest {
 		c.submitCommand(w.replicated(indexes), replica.Token{Owner: q}, w.size(indexes))
 	}

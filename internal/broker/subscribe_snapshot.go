@@ -18,7 +18,7 @@ import (
 // snapshotProperty is the user property of SUBSCRIBE that asks for snapshots.
 const snapshotProperty = "foxmq-snapshot"
 
-// maxUnorderedSnapshots limits the size of a client's local snapshots that wait to be ordered, in bytes. Beyond it, the reader pauses.
+// maxUnorderedSnapshots limits publisher.snapshots, the bytes of a client's requests that wait to be ordered. Beyond it, the reader pauses.
 const maxUnorderedSnapshots = 64 << 10
 
 // These errors say why a subscription cannot be a snapshot.
@@ -97,7 +97,7 @@ func (c *client) orderLocal(q *request, w requestSteps) error {
 	return nil
 }
 
-// awaitSnapshots blocks the reader until the client's local snapshots, and the requests behind them, take at most the given bytes.
+// awaitSnapshots blocks the reader until publisher.snapshots is at most the given bytes.
 func (c *client) awaitSnapshots(bytes int32) error {
 	for c.publisher.snapshots.Load() > bytes {
 		c.source.Pause()

@@ -184,3 +184,35 @@ func TestASnapshotWaitsForTheUnsubscribeFromTheHistory(t *testing.T) {
 		}
 	})
 }
+
+func TestAPersistentSnapshotCountsItsRefusedFilters(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		p := k.join("p", mqtt.V5, resuming)
+		k.stream.stall()
+		for range 3 {
+			p.snapshot(0, "a", strings.Repeat("#", 40_000))
+		}
+		p.send(&mqtt.Pingreq{})
+		p.gets()
+		k.stream.resume()
+		if got := p.take(); len(got) != 7 {
+			k.t.Errorf("got %q, want four answers and three markers", got)
+		}
+	})
+}
+
+func TestAPersistentSnapshotWaitsForTheUnsubscribeFromTheHistory(t *testing.T) {
+	playAgreement(t, broker.Config{History: history.Open(history.Config{Dir: t.TempDir(), Age: time.Hour})}, func(k *kit) {
+		p := k.join("p", mqtt.V5, resuming)
+		p.send(&mqtt.Subscribe{PacketID: 1, Subscriptions: []mqtt.Subscription{{Filter: "a"}}, UserProperties: saying("from=1000")})
+		p.getsUntimed("SUBACK #1 00…")
+		k.stream.stall()
+		p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"a"}})
+		p.snapshot(0, "a")
+		k.settle()
+		k.stream.resume()
+		if got := strings.Join(p.take(), ", "); !strings.Contains(got, "$foxmq/snapshot") {
+			k.t.Errorf("got %s, want a marker", got)
+		}
+	})
+}
