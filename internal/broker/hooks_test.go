@@ -340,3 +340,23 @@ func TestAClientWhoseDeliveriesAreNotSeen(t *testing.T) {
 		k.connections(2)
 	})
 }
+
+func TestAWithdrawnNoticeIsNotReportedAsDelivered(t *testing.T) {
+	var d diary
+	config := broker.Config{Hooks: broker.Hooks{Delivered: func(_ context.Context, _ *broker.ClientInfo, m broker.Delivered) {
+		d.write("%s", m.Topic())
+	}}}
+	playAgreement(t, config, func(k *kit) {
+		pub, p := k.join("pub", mqtt.V5), k.join("p", mqtt.V5, aliveFor(10), func(c *mqtt.Connect) { c.ReceiveMaximum = 1 })
+		p.subscribe("t")
+		pub.publish("t", "", 1, 1)
+		pub.publish("t", "", 1, 2) // the notice waits behind this one
+		k.settle()
+		p.claim("x")
+		k.settle()
+		p.unclaim()
+		k.settle()
+		p.puback(1)
+		d.says(k, "t", "t")
+	})
+}

@@ -133,6 +133,7 @@ func (o *outbox) send(out *output) error {
 			}
 			continue
 		case s.Withheld || s.Message.withdrawn():
+			s.Withheld = true // so that the Delivered hook skips it
 			continue
 		case s.Received:
 			out.buf = (&mqtt.Pubrel{PacketID: s.PacketID}).Append(out.buf, c.version)
