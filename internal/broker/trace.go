@@ -48,7 +48,9 @@ func traceRefused(token replica.Token, code mqtt.ReasonCode) {
 		return
 	}
 	why := code.String()
-	if code == mqtt.Success {
+	if code == mqtt.Success && f.instructed != nil && f.instructed.Once != "" {
+		why = "it repeats a PUBLISH with the same foxmq-once"
+	} else if code == mqtt.Success {
 		why = "it repeats a PUBLISH with the same packet identifier"
 	}
 	f.way.Mark(trace.Refused, why)

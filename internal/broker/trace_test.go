@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus"
 	members "github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -71,6 +72,16 @@ func TestTraceOfRefusals(t *testing.T) {
 	},
 		"private, received, refused not authorized", "private, received, refused not authorized",
 		"twice, received, answered PUBREC", "twice, received, refused it repeats a PUBLISH with the same packet identifier")
+}
+
+func TestTraceOfARepeatedID(t *testing.T) {
+	traced(t, broker.Config{Level: func() uint64 { return level.Shares }}, func(k *kit) {
+		k.stream.rise(k.t)
+		pub := k.join("pub", mqtt.V5)
+		for id := range uint16(2) {
+			pub.send(&mqtt.Publish{Topic: "a", QoS: 1, PacketID: id + 1, Forward: (&mqtt.Forwarded{UserProperties: saying("once=id")}).Append(nil)})
+		}
+	}, "a, received, answered PUBACK", "a, received, refused it repeats a PUBLISH with the same foxmq-once")
 }
 
 func TestTraceOfDrops(t *testing.T) {
