@@ -158,3 +158,32 @@ func TestAnIDIsNotResentAfterItsWindow(t *testing.T) {
 		}
 	})
 }
+
+func TestFlushWaitsForTheAnswerToItsOwnPing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pings := make(chan func(mqtt.Packet), 10)
+		link := scripted(nil, func(p mqtt.Packet, reply func(mqtt.Packet)) {
+			if _, ok := p.(*mqtt.Pingreq); ok {
+				pings <- reply
+			}
+		})
+		conn, _ := link.Dial(t.Context())
+		c, err := client.Connect(t.Context(), conn, client.Options{KeepAlive: 10, Ping: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		reply := <-pings // for the keep alive
+		flushed := make(chan error, 1)
+		go func() { flushed <- c.Flush(t.Context()) }()
+		<-pings
+		reply(&mqtt.Pingresp{})
+		if synctest.Wait(); len(flushed) != 0 {
+			t.Fatal("the answer to an earlier PINGREQ has ended Flush")
+		}
+		reply(&mqtt.Pingresp{})
+		if err := <-flushed; err != nil {
+			t.Error(err)
+		}
+	})
+}

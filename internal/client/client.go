@@ -125,6 +125,7 @@ type pending struct {
 	held          bool // PUBREC has arrived, so the server holds the message
 	done          func(mqtt.Packet, error)
 	ackProperties mqtt.UserProperties // the user properties of PUBACK or PUBREC; kept only with Options.Positions
+	ping          uint64              // the number of a PINGREQ on this connection, from 1; 0 for other packets
 }
 
 // fail tells the waiting caller that no answer will come.

@@ -57,6 +57,7 @@ func (c *Client) handle(p mqtt.Packet) error {
 	case *mqtt.Unsuback:
 		return c.answered(p.PacketID, p)
 	case *mqtt.Pingresp:
+		c.liveness.answers++
 		if err := c.answered(pingID, p); !c.options.Ping {
 			return err
 		}
@@ -114,6 +115,8 @@ var errSilent = errors.New("the server does not answer")
 type liveness struct {
 	packets atomic.Uint64 // the number of packets received
 	busy    atomic.Bool   // a packet is being handled, so others may be waiting unread
+	pings   atomic.Uint64 // the number of PINGREQs; each is counted before it is queued
+	answers uint64        // the number of PINGRESPs; owned by the reading goroutine
 }
 
 // interval returns the keep-alive interval: the server's if the CONNACK has one, or else the client's. 0 means none.
@@ -141,6 +144,7 @@ func (c *Client) keepAlive(interval time.Duration) {
 			c.fail(errSilent)
 			return
 		}
+		c.liveness.pings.Add(1)
 		c.answer(&mqtt.Pingreq{})
 	}
 }

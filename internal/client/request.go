@@ -71,8 +71,13 @@ func (c *Client) request(ctx context.Context, id uint16, p mqtt.Packet) (mqtt.Pa
 		return nil, ErrClosed
 	}
 	c.inflight[id] = &pending{done: func(p mqtt.Packet, err error) { results <- result{p, err} }}
+	if id == pingID {
+		c.inflight[id].ping = c.liveness.pings.Add(1)
+	}
 	c.mu.Unlock()
-	if !c.out.append(ctx, func(b []byte) []byte { return p.Append(b, c.options.Version) }) && ctx.Err() == nil {
+	if id == pingID {
+		c.answer(p) // it is counted, so it must be sent even if ctx ends
+	} else if !c.out.append(ctx, func(b []byte) []byte { return p.Append(b, c.options.Version) }) && ctx.Err() == nil {
 		return nil, ErrClosed
 	}
 	select {
@@ -87,6 +92,10 @@ func (c *Client) request(ctx context.Context, id uint16, p mqtt.Packet) (mqtt.Pa
 func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	c.mu.Lock()
 	p := c.inflight[id]
+	if p != nil && p.ping > c.liveness.answers { // the PINGRESP is for an earlier PINGREQ, such as one for the keep alive
+		c.mu.Unlock()
+		return nil
+	}
 	delete(c.inflight, id)
 	c.mu.Unlock()
 	if p == nil {
