@@ -5,11 +5,13 @@ import (
 	"errors"
 	"math"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // The built-in methods of MQTT 5's enhanced authentication. The second name is that of Azure Event Grid.
@@ -36,6 +38,7 @@ type exchange struct {
 	name    string   // the user name in CONNECT, which a token may have replaced
 	attempt *Attempt // the login in progress, or nil
 	steps   int
+	rate    pace.Meter               // of renewals
 	renewed atomic.Pointer[standing] // replaces client.first; nil until the client has authenticated again
 }
 
@@ -150,6 +153,12 @@ func (c *client) onAuth(p *mqtt.Auth) error {
 	case p.AuthMethod != x.method: // [MQTT-4.12.1-1]
 		return errAuthMethod
 	case x.attempt == nil:
+		const burst, gap = 10, time.Second // renewals are paced, since each may ask a user source
+		if wait := x.rate.Spend(c.broker.elapsed(), gap) - burst*gap; wait > 0 {
+			if c.source.Pause(); !pace.Sleep(c.ctx, wait) {
+				return errClosing
+			}
+		}
 		x.attempt, x.steps = c.attempt(&mqtt.Connect{Username: c.user}, ""), 0
 	}
 	g, err := c.authStep(p.AuthData)

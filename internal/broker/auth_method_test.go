@@ -86,3 +86,18 @@ func TestSlowStepsOfALogin(t *testing.T) {
 		mute.gets("closed")
 	})
 }
+
+func TestAFloodOfRenewalsIsSlowed(t *testing.T) {
+	config := broker.Config{Hooks: broker.Hooks{Auth: func(context.Context, *broker.Attempt) (*broker.Grant, error) { return nil, nil }}}
+	play(t, config, func(k *kit) {
+		p := k.join("p", mqtt.V5, func(c *mqtt.Connect) { c.AuthMethod = "m" })
+		for range 15 {
+			p.send(&mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: "m"})
+		}
+		atOnce := len(p.take())
+		time.Sleep(time.Minute)
+		if later := len(p.take()); atOnce != 10 || later != 5 {
+			k.t.Errorf("%d renewals are answered at once and %d later, want 10 and 5", atOnce, later)
+		}
+	})
+}
