@@ -185,7 +185,7 @@ func comqttUser(ctx context.Context, db *redis.Client, key string, l *Login) (fi
 		Allow    bool
 	}
 	if err := json.Unmarshal([]byte(text), &u); err != nil {
-		return nil, fmt.Errorf("user %q: %w", l.User, err)
+		return nil, badEntry{fmt.Errorf("user %q: %w", l.User, err)}
 	}
 	return fields{"password_hash": u.Password, "allow": strconv.FormatBool(u.Allow)}, nil
 }

@@ -80,7 +80,6 @@ func TestRedis(t *testing.T) {
 		{emqx + "\ndatabase = 99", "alice", "source: server: ERR DB index is out of range"},
 		{emqx, "text", "source: server: WRONGTYPE"},
 		{emqx, "huge", "source: server: the answer has more than 1048576 bytes"},
-		{comqtt, "carol", `user "carol": invalid character`},
 	} {
 		s := open(test.keys)
 		_, err := login(s, test.user)
@@ -89,7 +88,13 @@ func TestRedis(t *testing.T) {
 		}
 	}
 
-	s := open(emqx)
+	s := open(comqtt)
+	_, err = login(s, "carol")
+	if outcome(err) != "no answer" || !strings.Contains(err.Error(), `user "carol": invalid character`) ||
+		strings.Contains(err.Error(), "secret") || s.Status()[0].Failing {
+		t.Errorf("a user that is not understood gives %v, %+v", err, s.Status())
+	}
+	s = open(emqx)
 	if _, err := login(s, "carol"); err == nil || err.Error() != `rule for "a": action is neither publish, subscribe nor all` || s.Status()[0].Failing {
 		t.Errorf("a right that is not understood gives %v, %+v", err, s.Status())
 	}
