@@ -21,7 +21,7 @@ import (
 // maxBody limits a request body, in bytes, unless the struct tag of the field Body sets another limit.
 const maxBody = "16384"
 
-// A body is large if its size is unknown or above largeBody bytes. At most largeBodies such requests are served at a time, and each body
+// A body is large if it has more than largeBody bytes. At most largeBodies such requests are served at a time, and each body
 // must arrive within largeBodyTimeout.
 const (
 	largeBody        = 1 << 20
@@ -35,9 +35,18 @@ func (s *Server) limitLargeBodies(w http.ResponseWriter, r *http.Request) (done 
 	if bodiless || r.ContentLength >= 0 && r.ContentLength <= largeBody {
 		return func() {}
 	}
+	allowTime := func() {
+		control, due := http.NewResponseController(w), time.Now().Add(largeBodyTimeout)
+		_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // errors mean an in-process call: no deadline needed
+	}
+	if allowTime(); r.ContentLength < 0 { // only reading shows whether a chunked body is large
+		head, _ := io.ReadAll(io.LimitReader(r.Body, largeBody+1)) // the route gets the error when it reads on
+		if r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(head), r.Body)); len(head) <= largeBody {
+			return func() {}
+		}
+	}
 	s.large <- struct{}{}
-	control, due := http.NewResponseController(w), time.Now().Add(largeBodyTimeout)
-	_, _ = control.SetReadDeadline(due), control.SetWriteDeadline(due.Add(writeTimeout)) // errors mean an in-process call: no deadline needed
+	allowTime() // the wait does not count
 	return func() { <-s.large }
 }
 
