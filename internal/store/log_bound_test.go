@@ -146,7 +146,7 @@ func TestVerifyLog(t *testing.T) {
 func expectFindings(t *testing.T, files *faultfs.FS, problems map[string]string) {
 	t.Helper()
 	files.SetHook(func(op faultfs.Op) error {
-		if op.Kind.Changes() {
+		if modifies(op.Kind) {
 			t.Errorf("%+v", op)
 		}
 		return nil
@@ -173,4 +173,9 @@ func expectFindings(t *testing.T, files *faultfs.FS, problems map[string]string)
 	if err != nil || found != len(problems) {
 		t.Fatal(err, found)
 	}
+}
+
+// modifies reports whether an operation changes the file system, so that a read-only file system would refuse it.
+func modifies(k faultfs.Kind) bool {
+	return k != faultfs.Open && k != faultfs.Read && k != faultfs.Sync && k != faultfs.SyncDir
 }

@@ -95,7 +95,7 @@ func (h *history) toggle() {
 		h.fs.SetCapacity(h.fs.Used() + h.rng.Int64N(600))
 	case 1:
 		h.fs.SetHook(func(op faultfs.Op) error {
-			if op.Kind.Changes() {
+			if modifies(op.Kind) {
 				return syscall.EROFS
 			}
 			return nil

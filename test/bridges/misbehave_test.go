@@ -1,6 +1,8 @@
 package bridges_test
 
 import (
+	"bufio"
+	"bytes"
 	"encoding/base64"
 	"maps"
 	"slices"
@@ -152,14 +154,31 @@ func refusesConnect(r *rowRun) func() {
 	return r.relay.Misbehave(sides.Fault{At: "MQTT", Answer: string((&mqtt.Connack{Code: mqtt.ServerUnavailable}).Append(nil, r.version))})
 }
 
+// answerMQTT returns a fault that keeps MQTT packets containing the given text from the broker, and replies to each with answer(packet).
+func answerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet) sides.Fault {
+	return sides.Fault{At: at, Reply: func(data []byte) (answers, rest []byte) {
+		for packets := mqtt.NewReader(bufio.NewReader(bytes.NewReader(data)), v, len(data)); ; {
+			p, err := packets.Next()
+			if err != nil {
+				return answers, rest
+			}
+			if encoded := p.Append(nil, v); bytes.Contains(encoded, []byte(at)) {
+				answers = answer(p).Append(answers, v)
+			} else {
+				rest = append(rest, encoded...)
+			}
+		}
+	}}
+}
+
 func refusesPublish(at string, code mqtt.ReasonCode) rowFault {
-	return relays(sides.AnswerMQTT(mqtt.V5, at, func(p mqtt.Packet) mqtt.Packet {
+	return relays(answerMQTT(mqtt.V5, at, func(p mqtt.Packet) mqtt.Packet {
 		return &mqtt.Puback{PacketID: p.(*mqtt.Publish).PacketID, Code: code}
 	}))
 }
 
 func refusesFilter(r *rowRun) func() {
-	return r.relay.Misbehave(sides.AnswerMQTT(r.version, oneSource, func(p mqtt.Packet) mqtt.Packet {
+	return r.relay.Misbehave(answerMQTT(r.version, oneSource, func(p mqtt.Packet) mqtt.Packet {
 		return &mqtt.Suback{PacketID: p.(*mqtt.Subscribe).PacketID, Codes: []mqtt.ReasonCode{mqtt.NotAuthorized}}
 	}))
 }

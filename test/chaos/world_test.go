@@ -31,10 +31,26 @@ const maxLines = 100
 func finish(t *testing.T, s *trial.Trial) {
 	t.Helper()
 	s.Finish()
-	s.AwaitQuiet()
+	awaitQuiet(t, s)
 	for i := range s.Nodes {
 		if lines := strings.Count(s.Nodes[i].Said(), "\n"); lines > maxLines {
 			t.Errorf("node %d logged %d lines", i, lines)
 		}
 	}
+}
+
+// awaitQuiet waits until no node has made an event for a second. All clients must be idle.
+func awaitQuiet(t *testing.T, s *trial.Trial) {
+	t.Helper()
+	own, since := make([]uint64, len(s.Nodes)), time.Now()
+	s.Until("all nodes are quiet", func() bool {
+		for _, i := range s.Present() {
+			now := s.AwaitStatus(i).Node
+			if now.Own != own[i] || now.PoolCount+now.Unordered+now.Waiting+now.Missing > 0 {
+				since = time.Now()
+			}
+			own[i] = now.Own
+		}
+		return time.Since(since) > time.Second
+	})
 }

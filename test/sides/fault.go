@@ -1,12 +1,9 @@
 package sides
 
 import (
-	"bufio"
 	"bytes"
 	"net"
 	"sync/atomic"
-
-	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
 // Fault describes how a Relay, the proxy between a bridge and a server, misbehaves. The server does not get the data that triggers it.
@@ -24,23 +21,6 @@ type Fault struct {
 func (r *Relay) Misbehave(f Fault) (end func()) {
 	r.fault.Store(&f)
 	return func() { r.fault.Store(nil) }
-}
-
-// AnswerMQTT returns a fault that keeps MQTT packets containing the given text from the broker, and replies to each with answer(packet).
-func AnswerMQTT(v mqtt.Version, at string, answer func(mqtt.Packet) mqtt.Packet) Fault {
-	return Fault{At: at, Reply: func(data []byte) (answers, rest []byte) {
-		for packets := mqtt.NewReader(bufio.NewReader(bytes.NewReader(data)), v, len(data)); ; {
-			p, err := packets.Next()
-			if err != nil {
-				return answers, rest
-			}
-			if encoded := p.Append(nil, v); bytes.Contains(encoded, []byte(at)) {
-				answers = answer(p).Append(answers, v)
-			} else {
-				rest = append(rest, encoded...)
-			}
-		}
-	}}
 }
 
 // link is one connection through a Relay.

@@ -46,9 +46,6 @@ const (
 	SyncDir  Kind = "syncdir"
 )
 
-// Changes reports whether the operation modifies the file system, so that a read-only file system would refuse it.
-func (k Kind) Changes() bool { return k != Open && k != Read && k != Sync && k != SyncDir }
-
 // Op is one operation.
 type Op struct {
 	Kind Kind

@@ -75,22 +75,6 @@ func (s *Trial) AssertStalls(f func(), on ...int) {
 	}
 }
 
-// AwaitQuiet waits until no node has made an event for a second. All clients must be idle.
-func (s *Trial) AwaitQuiet() {
-	s.t.Helper()
-	own, since := make([]uint64, len(s.Nodes)), time.Now()
-	s.Until("all nodes are quiet", func() bool {
-		for _, i := range s.Present() {
-			now := s.AwaitStatus(i).Node
-			if now.Own != own[i] || now.PoolCount+now.Unordered+now.Waiting+now.Missing > 0 {
-				since = time.Now()
-			}
-			own[i] = now.Own
-		}
-		return time.Since(since) > time.Second
-	})
-}
-
 // AwaitAncient waits until all events that a node may have lost are too old to matter to consensus. A node that has lost events with its
 // disk counts as faulty until then.
 func (s *Trial) AwaitAncient() {
