@@ -15,7 +15,7 @@ import (
 // its clients have received is not contradicted: their connections end, and nothing comes to them that skips something.
 func TestPartitionBeyondWhatPeersKeep(t *testing.T) {
 	onlyLong(t)
-	c := cluster.StartBehind(t, nodes, seed())
+	c := cluster.New(t, cluster.Config{Nodes: nodes, Behind: true, Seed: seed()})
 	var mu sync.Mutex
 	var got []string
 	kit.Subscribe(t, kit.Dial(t, c.Nodes[3].MQTT, client.Options{OnMessage: func(p *mqtt.Publish) {

@@ -87,7 +87,7 @@ func expectRefused(t *testing.T, n *cluster.Node) {
 // With --quorum-timeout a node that is cut off sends its clients to the majority, and serves again when it is back.
 func TestQuorumTimeout(t *testing.T) {
 	const node = 3
-	c := cluster.StartBehind(t, nodes, seed(), "--quorum-timeout", "2s")
+	c := cluster.New(t, cluster.Config{Nodes: nodes, Behind: true, Seed: seed(), Flags: []string{"--quorum-timeout", "2s"}})
 	guest := kit.Dial(t, c.Nodes[node].MQTT, client.Options{})
 	c.Network.Partition(node)
 	awaitClosed(t, guest)

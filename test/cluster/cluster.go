@@ -20,9 +20,6 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// Patience is how long to wait for something that must happen.
-const Patience = kit.Patience
-
 // Cluster is a set of nodes with one address book. It is stopped when the test ends.
 type Cluster struct {
 	Nodes   []*Node
@@ -64,12 +61,6 @@ var OneUser = map[string]string{"users.toml": "[users.somebody]\npassword-hash =
 func Start(t testing.TB, n int, flags ...string) *Cluster {
 	t.Helper()
 	return New(t, Config{Nodes: n, Flags: flags})
-}
-
-// StartBehind starts a cluster whose nodes talk through a Network with this seed, and waits until they are ready.
-func StartBehind(t testing.TB, n int, seed uint64, flags ...string) *Cluster {
-	t.Helper()
-	return New(t, Config{Nodes: n, Flags: flags, Behind: true, Seed: seed})
 }
 
 // New starts a cluster and waits until all of its nodes are ready.

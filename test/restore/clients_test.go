@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/chaos/roam"
 	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 const (
@@ -65,7 +66,7 @@ func (w *world) subscribe(kind string, i int, qos byte) *roam.Subscriber {
 	w.run(s)
 	select {
 	case <-s.Subscribed():
-	case <-time.After(cluster.Patience):
+	case <-time.After(kit.Patience):
 		w.t.Fatalf("%s %d cannot subscribe: %v", kind, i, s.History().Complaints)
 	}
 	return s
@@ -110,7 +111,7 @@ func (w *world) leave() {
 
 // comes waits until something holds, and reports whether it does.
 func comes(holds func() bool) bool {
-	for ends := time.Now().Add(cluster.Patience); !holds(); time.Sleep(10 * time.Millisecond) {
+	for ends := time.Now().Add(kit.Patience); !holds(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(ends) {
 			return false
 		}

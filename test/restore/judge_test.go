@@ -7,7 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/test/chaos/roam"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
-	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // published returns what the publishers know.
@@ -27,7 +27,7 @@ func (w *world) judge(known []verdict.Publisher) {
 		p.Finish()
 		select {
 		case <-done:
-		case <-time.After(cluster.Patience):
+		case <-time.After(kit.Patience):
 			w.t.Fatalf("a publisher waits for answers: %v", p.Goodbyes())
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // live lets a life happen, and returns how long it took from the last start until all nodes were ready.
@@ -70,7 +71,7 @@ func start(c *cluster.Cluster, p plan) time.Time {
 // awaitReady waits until all nodes are ready. Where they are not, their logs tell what their goroutines do.
 func awaitReady(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	for ends := time.Now().Add(cluster.Patience); ; time.Sleep(20 * time.Millisecond) {
+	for ends := time.Now().Add(kit.Patience); ; time.Sleep(20 * time.Millisecond) {
 		reasons := map[int]string{}
 		for i := range c.Nodes {
 			if ready, reason := c.Ready(i); !ready {
@@ -84,7 +85,7 @@ func awaitReady(t *testing.T, c *cluster.Cluster) {
 			for i := range c.Nodes {
 				c.Dump(i)
 			}
-			t.Fatalf("not ready after %v: %v", cluster.Patience, reasons)
+			t.Fatalf("not ready after %v: %v", kit.Patience, reasons)
 		}
 	}
 }
@@ -92,7 +93,7 @@ func awaitReady(t *testing.T, c *cluster.Cluster) {
 // awaitOneStream waits until all nodes are at one index, and fails if they have come there by different streams.
 func awaitOneStream(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	for ends := time.Now().Add(cluster.Patience); ; time.Sleep(20 * time.Millisecond) {
+	for ends := time.Now().Add(kit.Patience); ; time.Sleep(20 * time.Millisecond) {
 		hashes := map[uint64]map[string]bool{} // by index
 		for i := range c.Nodes {
 			s, err := c.Status(i)
