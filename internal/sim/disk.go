@@ -49,10 +49,6 @@ const (
 	keptBytes    = 64 << 10
 )
 
-func newDisk(sc *Scenario, seed uint64) disk {
-	return disk{files: faultfs.New(seed), synced: sc.Sync, bug: sc.DiskBug, checkpoint: checkpoint{state: newState(sc.Members)}}
-}
-
 // diskEvents holds the events that a process reads at the start: those before its checkpoint and those after it.
 type diskEvents struct{ older, tail []*event.Event }
 

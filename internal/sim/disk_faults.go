@@ -22,7 +22,9 @@ const (
 
 func (h *host) newDisk() disk {
 	h.disks++
-	return newDisk(&h.w.sc, h.w.sc.Seed<<16+uint64(h.index)<<8+h.disks)
+	sc := &h.w.sc
+	files := faultfs.New(sc.Seed<<16 + uint64(h.index)<<8 + h.disks)
+	return disk{files: files, synced: sc.Sync, bug: sc.DiskBug, checkpoint: checkpoint{state: newState(sc.Members)}}
 }
 
 // openDisk reads the disk of a starting process. It returns false if the process crashes meanwhile or an invariant is violated.

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"encoding/base64"
+	"maps"
 	"time"
 	"unicode/utf8"
 
@@ -82,11 +83,8 @@ func propertiesOf(m *replica.Message) Properties {
 	} else {
 		p.BinaryCorrelation = f.CorrelationData
 	}
-	for name, value := range f.UserProperties.All() {
-		if p.User == nil {
-			p.User = map[string]string{}
-		}
-		p.User[name] = value
+	if len(f.UserProperties) > 0 {
+		p.User = maps.Collect(f.UserProperties.All())
 	}
 	return p
 }

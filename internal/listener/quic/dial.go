@@ -1,6 +1,7 @@
 package quic
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -48,10 +49,7 @@ func open(ctx context.Context, from *quic.Transport, to net.Addr, config *tls.Co
 
 // clientTLS returns a copy of c, which may be nil, for MQTT over QUIC to that address.
 func clientTLS(c *tls.Config, addr string) *tls.Config {
-	if c == nil {
-		c = &tls.Config{}
-	}
-	c = c.Clone()
+	c = cmp.Or(c.Clone(), &tls.Config{})
 	c.NextProtos, c.MinVersion = []string{Protocol}, tls.VersionTLS13
 	if c.ServerName == "" {
 		c.ServerName, _, _ = net.SplitHostPort(addr)

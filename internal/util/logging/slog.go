@@ -6,6 +6,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Zap returns a zap logger that writes to a slog logger. For nil it returns one that logs nothing.
@@ -57,11 +59,7 @@ func (h *toZap) Handle(_ context.Context, r slog.Record) error {
 }
 
 func (h *toZap) WithAttrs(attrs []slog.Attr) slog.Handler {
-	fields := make([]zap.Field, len(attrs))
-	for i, a := range attrs {
-		fields[i] = field(a)
-	}
-	return &toZap{h.log.With(fields...)}
+	return &toZap{h.log.With(container.Map(attrs, field)...)}
 }
 
 func (h *toZap) WithGroup(name string) slog.Handler { return &toZap{h.log.With(zap.Namespace(name))} }
