@@ -211,7 +211,8 @@ func (s *Server) await(ctx context.Context, test func(*instance) (bool, string))
 	}
 }
 
-// Reload reads users, permissions, user sources, certificates and the address book now. Otherwise the node notices changes a little later.
+// Reload reads users, permissions, user sources, certificates and the address book now, and returns when they are in force, or after some
+// seconds if a file cannot be read so soon. Without it the node notices changes a little later.
 func (s *Server) Reload() {
 	if i, _, _ := s.instance(); i != nil {
 		i.reload()

@@ -14,6 +14,9 @@ import (
 // PollInterval is how often a Watcher polls.
 const PollInterval = time.Second
 
+// reloadTimeout is how long Reload waits. The reload still happens afterwards.
+const reloadTimeout = 5 * time.Second
+
 // Watched detects changes of one file by polling. That works on every file system, for replaced files and through symbolic links.
 type Watched struct {
 	Log *zap.Logger // gets a warning if a file mounted into a container was replaced on the host; nil: silent
@@ -56,24 +59,41 @@ func (f *Watched) warnIfReplaced() {
 }
 
 // Watcher calls a function that polls files: periodically, and on request.
-type Watcher struct{ reload pace.Signal }
+type Watcher struct {
+	reloads chan func()     // the pending request, as the function that answers it
+	running context.Context // ends when Run has returned
+	stop    context.CancelFunc
+}
 
 // NewWatcher returns a Watcher.
-func NewWatcher() *Watcher { return &Watcher{pace.NewSignal()} }
+func NewWatcher() *Watcher {
+	running, stop := context.WithCancel(context.Background())
+	return &Watcher{make(chan func(), 1), running, stop}
+}
 
 // Run calls poll every PollInterval until ctx ends. After a Reload it calls poll at once, with force set.
 func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
+	defer w.stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(pace.Next(PollInterval)):
 			poll(false)
-		case <-w.reload:
+		case done := <-w.reloads:
 			poll(true)
+			done()
 		}
 	}
 }
 
-// Reload makes Run poll now, with force set.
-func (w *Watcher) Reload() { w.reload.Raise() }
+// Reload makes Run poll now, with force set, and waits for that. The wait is limited, since a disk may hang, or poll may be the caller.
+func (w *Watcher) Reload() {
+	ctx, done := context.WithTimeout(w.running, reloadTimeout)
+	defer done()
+	select {
+	case w.reloads <- done:
+		<-ctx.Done()
+	case <-ctx.Done(): // the pending request will read the files
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,5 +82,34 @@ func TestWatcher(t *testing.T) {
 		if want := []bool{true, false, false, true}; !slices.Equal(looks, want) {
 			t.Errorf("looked with force %v, want %v", looks, want)
 		}
+	})
+}
+
+func TestReloadWaitsForThePoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWatcher()
+		ctx, cancel := context.WithCancel(t.Context())
+		var takes, reloads atomic.Int64
+		go w.Run(ctx, func(force bool) {
+			if force {
+				time.Sleep(time.Duration(takes.Load()))
+				reloads.Add(1)
+			}
+		})
+		reload := func(poll, want time.Duration, done int64) {
+			t.Helper()
+			takes.Store(int64(poll))
+			start := time.Now()
+			if w.Reload(); time.Since(start) != want || reloads.Load() != done {
+				t.Errorf("Reload returns after %v and %d reloads, want %v and %d", time.Since(start), reloads.Load(), want, done)
+			}
+		}
+		reload(time.Second, time.Second, 1)
+		reload(time.Minute, reloadTimeout, 1) // a disk that hangs
+		reload(0, reloadTimeout, 1)
+		time.Sleep(time.Minute)
+		cancel()
+		synctest.Wait()
+		reload(0, 0, 3)
 	})
 }
