@@ -117,7 +117,7 @@ func (s *Store) TakeOver(leaver int) (done bool) {
 }
 
 // awaits reports whether a gap waits for a removed member that does not answer. Most of them have stopped for good, so it waits only if
-// this one was there lately, or if a bridge would lose messages.
+// this one has offered its history since this node started, or if a bridge would lose messages.
 func (s *Store) awaits(leaver int, gap Range) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,7 +194,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 			witnesses = &answers{gap: gap, edge: edge, enough: math.MaxInt}
 		}
 		p, err := f.question.One(ctx, member, &segmentRequest{gap.Last})
-		if err != nil && (!left || f.store.awaits(member, gap)) {
+		if err != nil && (!left || len(offered.partial) < offered.enough && f.store.awaits(member, gap)) {
 			failure = err
 		}
 		if err != nil || p.First == 0 {

@@ -112,6 +112,19 @@ func TestBacklogWaitsForARemovedMemberThatIsDown(t *testing.T) {
 	}
 }
 
+func TestStoppedLeaverDoesNotBlockSegmentsWithoutPayloads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStream(t, small, Config{Size: 1 << 20, Except: []string{"t/1"}})
+		s.until(1000)
+		store := s.open(small)
+		store.TakeOver(0)
+		s.fillWithLeavers(store, s.stores[:2], make([]atomic.Bool, 1))
+		if time.Sleep(2 * tick); !store.Has(plain + 1) {
+			t.Errorf("ranges %v", store.Ranges())
+		}
+	})
+}
+
 func TestWhatCannotBeProvenIsAGap(t *testing.T) {
 	s := newStream(t, Config{Size: 1 << 20, Except: []string{"t/1"}})
 	s.until(1000)
