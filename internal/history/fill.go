@@ -32,7 +32,6 @@ const (
 type Filler struct {
 	store    *Store
 	members  *rpc.Members
-	leavers  func() []int
 	do       func(func(*replica.Machine)) error
 	question *rpc.Question[segmentRequest, segmentAnswer]
 	source   int // the member that is asked first, because it sent the last valid segment
@@ -54,8 +53,8 @@ type segmentAnswer struct {
 func NewFiller(s *Store, members *rpc.Members, leavers func() []int, do func(func(*replica.Machine)) error) *Filler {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fetches = true
-	return &Filler{store: s, members: members, leavers: leavers, do: do, question: rpc.Define(members, "segment", s.serve), source: -1}
+	s.leavers = leavers
+	return &Filler{store: s, members: members, do: do, question: rpc.Define(members, "segment", s.serve), source: -1}
 }
 
 func (s *Store) serve(_ context.Context, w *segmentRequest) (segmentAnswer, error) {
@@ -77,7 +76,7 @@ func (s *Store) wants(index uint64) bool {
 // fetching reports whether the Filler may still fetch a missing index, so that readers should wait for it. The caller holds mu.
 func (s *Store) fetching(index uint64) bool {
 	i := s.search(index)
-	return s.fetches && s.wants(index) && i < len(s.segments) && !s.segments[i].unavailable
+	return s.leavers != nil && s.wants(index) && i < len(s.segments) && !s.segments[i].unavailable
 }
 
 // gaps yields the gaps that the store would keep, newest first, each with the segment after it. The caller holds mu.
@@ -93,12 +92,15 @@ func (s *Store) gaps(yield func(Range, *segment) bool) {
 	}
 }
 
+// sources changes when a member is removed, and again when it offers its history. It may have what nobody had so far. The caller holds mu.
+func (s *Store) sources() []int { return slices.Concat(s.leavers(), s.offers) }
+
 // Fetching reports whether this node lacks the index or a later one, and may still get it from another node.
 func (s *Store) Fetching(from uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for gap, above := range s.gaps {
-		if s.fetches && gap.Last >= from && (s.newLeaver || !above.unavailable) {
+		if s.leavers != nil && gap.Last >= from && (!above.unavailable || !slices.Equal(s.sources(), s.tried)) {
 			return true
 		}
 	}
@@ -108,8 +110,8 @@ func (s *Store) Fetching(from uint64) bool {
 // TakeOver records that a removed member waits to hand its history over, and reports whether this node has all that it can get.
 func (s *Store) TakeOver(leaver int) (done bool) {
 	s.mu.Lock()
-	if !slices.Contains(s.leavers, leaver) {
-		s.leavers, s.newLeaver = append(s.leavers, leaver), true
+	if !slices.Contains(s.offers, leaver) {
+		s.offers = append(s.offers, leaver)
 	}
 	resumed := s.resumed
 	s.mu.Unlock()
@@ -122,7 +124,7 @@ func (s *Store) awaits(leaver int, gap Range) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	held := s.held.Load()
-	return held > 0 && held <= gap.Last || slices.Contains(s.leavers, leaver)
+	return held > 0 && held <= gap.Last || slices.Contains(s.offers, leaver)
 }
 
 // nextGap returns the newest gap that is due to be fetched, the segment after the gap, and a snapshot of that segment. The segments are nil
@@ -130,11 +132,11 @@ func (s *Store) awaits(leaver int, gap Range) bool {
 func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.newLeaver { // it may have what nobody had so far
+	if now := s.sources(); !slices.Equal(now, s.tried) {
 		for _, g := range s.gaps {
 			g.unavailable, g.firstFailure, g.retry = false, time.Time{}, time.Time{}
 		}
-		s.newLeaver = false
+		s.tried = now
 	}
 	for gap, g := range s.gaps {
 		if time.Now().After(g.retry) {
@@ -188,7 +190,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 	}
 	failure, offered := errNobody, answers{gap: gap, edge: edge, enough: (len(f.members.Numbers())-1)/3 + 1}
 	peers := f.peers()
-	for i, member := range append(peers, f.leavers()...) {
+	for i, member := range append(peers, f.store.leavers()...) {
 		witnesses, left := &offered, i >= len(peers)
 		if left { // it is not among the f+1 who vouch for what cannot be proven
 			witnesses = &answers{gap: gap, edge: edge, enough: math.MaxInt}

@@ -41,7 +41,13 @@ func (s *stream) fillWithLeavers(store *Store, others []*Store, up []atomic.Bool
 				return io.NopCloser(&answer), members[peer].Serve(ctx, i, request, &answer)
 			},
 		}))
-		own = NewFiller(each, members[i], func() []int { return numbers[:len(up)] }, func(f func(*replica.Machine)) error { f(s.m); return nil })
+		leavers := func() []int {
+			if s.beforeRemoval.Load() {
+				return nil
+			}
+			return numbers[:len(up)]
+		}
+		own = NewFiller(each, members[i], leavers, func(f func(*replica.Machine)) error { f(s.m); return nil })
 	}
 	var running sync.WaitGroup
 	running.Go(func() { own.Run(s.t.Context()) })
@@ -110,6 +116,29 @@ func TestBacklogWaitsForARemovedMemberThatIsDown(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A newcomer cannot ask anybody before its list takes effect, so it has given its gap up by then.
+func TestRemovalReopensAGapBeforeTheRemovedMemberCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		bridged := Config{Held: func(*replica.Machine) uint64 { return 50 }}
+		s := newStream(t, bridged)
+		s.until(100)
+		s.beforeRemoval.Store(true)
+		store, up := s.open(bridged), make([]atomic.Bool, 1)
+		s.fillWithLeavers(store, s.stores[:1], up)
+		gapAt(t, store, 50)
+		s.beforeRemoval.Store(false)
+		for _, pause := range []time.Duration{0, gapWait / 2} {
+			if time.Sleep(pause); !store.Fetching(50) {
+				t.Fatalf("the backlog is given up %v after the removal", pause)
+			}
+		}
+		up[0].Store(true)
+		if time.Sleep(2 * tick); !store.Has(50) {
+			t.Errorf("ranges %v", store.Ranges())
+		}
+	})
 }
 
 func TestStoppedLeaverDoesNotBlockSegmentsWithoutPayloads(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +25,8 @@ type stream struct {
 	text   string // in every payload
 	stores []*Store
 	leaves []merkle.Hash // by index
+
+	beforeRemoval atomic.Bool // the Fillers know of no removed member yet
 }
 
 // plain is the last index before the tree.

@@ -91,14 +91,14 @@ type Store struct {
 	sealed   int64      // total size of all segments except the open one
 	floor    uint64     // the highest index that was removed because of a limit
 	diskLow  bool       // the disk is nearly full
-	fetches  bool       // a Filler fetches missing segments from other members
 	erased   map[MessageID]bool
 	erasing  []uint64      // indexes whose segments may still have erased payloads
 	changed  chan struct{} // closed at the next change, to wake readers; nil if none waits
 	counts   Stats
 
-	leavers   []int // the removed members that have offered their history
-	newLeaver bool  // one of them has come since the Filler last looked for a gap
+	leavers func() []int // see NewFiller; nil if no Filler fetches missing segments
+	offers  []int        // the removed members that have offered their history
+	tried   []int        // the result of sources when the Filler last looked for a gap
 }
 
 // Open opens a history. Files that cannot be used are logged and treated as missing, since a damaged history must not stop a node.
