@@ -98,8 +98,8 @@ func (r *runner) watchGaps(ctx context.Context) {
 	}
 }
 
-// available returns the first stream index, at or after position, that this node's history has or may still fetch, or that the stream has
-// yet to reach.
+// available returns the first stream index, at or after position, that this node's history has or that the stream has yet to reach.
+// While this node may still fetch anything from position on, it returns position, so that nothing is skipped.
 func (r *runner) available(position uint64) uint64 {
 	if r.cfg.History.Fetching(position) {
 		return position

@@ -77,18 +77,14 @@ func (r *runner) run(ctx, alive context.Context) {
 	}
 }
 
-// checkFit returns why this node cannot run the bridge, or nil.
+// checkFit returns why this node cannot run the bridge, or nil. A later gap is no reason once this node has given up fetching it.
 func (r *runner) checkFit() error {
-	if s := r.state(); s.Sends && !r.canRead(s.Position) && r.state().Position == s.Position {
+	s := r.state()
+	if s.Sends && (r.cfg.History.Fetching(s.Position) || r.available(s.Position) > s.Position) && r.state().Position == s.Position {
 		return errNoStream
 	}
 	_, err := r.plan.Load(r.cfg.Cluster, r.cfg.SecretsDir, nil)
 	return err
-}
-
-// canRead reports whether this node has the stream from the position on, or else up to a gap that no node can fill.
-func (r *runner) canRead(position uint64) bool {
-	return r.cfg.History.Has(position) || !r.cfg.History.Fetching(position) && r.available(position) == position
 }
 
 var errNoStream = errors.New("this node's history lacks the stream at the bridge's position")

@@ -20,7 +20,7 @@ type Status struct {
 	LostFirst uint64 `json:"skipped_first"` // LostFirst to LostLast is the latest range of skipped indexes
 	LostLast  uint64 `json:"skipped_last"`
 
-	Available uint64 `json:"available"` // the first index at or after Place that this node's history has
+	Available uint64 `json:"available"` // the first index at or after Place that this node's history has or may still fetch
 	Bytes     int64  `json:"backlog_bytes"`
 	Limit     int64  `json:"limit_bytes"`
 	Refusing  bool   `json:"refusing"`

@@ -121,6 +121,19 @@ func gapAt(t *testing.T, s *Store, index uint64) uint64 {
 	return gap.Next
 }
 
+// Has reports whether this node has every entry from the given index up to the last applied one (Store.Last).
+func (s *Store) Has(from uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.segments[s.search(from):] {
+		if g.first > from {
+			return false
+		}
+		from = g.last + 1
+	}
+	return s.resumed && from > s.Last()
+}
+
 // stored returns the contents of all files.
 func stored(t *testing.T, s *Store) (all []byte) {
 	files, err := os.ReadDir(s.cfg.Dir)

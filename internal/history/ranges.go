@@ -34,19 +34,6 @@ func (s *Store) Ranges() []Range {
 	return all
 }
 
-// Has reports whether this node has every entry from the given index up to the last applied one (Store.Last).
-func (s *Store) Has(from uint64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, g := range s.segments[s.search(from):] {
-		if g.first > from {
-			return false
-		}
-		from = g.last + 1
-	}
-	return s.resumed && from > s.Last()
-}
-
 // Bytes returns the size of the segment that contains the index, and of all later ones.
 func (s *Store) Bytes(from uint64) (bytes int64) {
 	s.mu.Lock()
