@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/client"
@@ -301,6 +302,32 @@ func TestGapInsideTheBacklogIsSkipped(t *testing.T) {
 	arrives(t, hook, "a", "before")
 	arrives(t, hook, "a", "after")
 	s.run("(gone)", "list")
+}
+
+// Member 0 has lost its history, and cannot store what it fetches until member 1 has been removed.
+func TestRemovedMemberHandsOverTheBacklog(t *testing.T) {
+	t.Parallel()
+	s, hook := start(t, 2), sides.Webhook(t)
+	hook.Stop()
+	s.apply(hookConfig, hook.Addr, "")
+	s.say("out/a", "kept")
+	if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK { // for its checkpoint
+		t.Fatalf("%d %s", code, answer)
+	}
+	s.Terminate(0)
+	dir := filepath.Join(s.DataDir(0), store.HistoryDir)
+	s.check(os.RemoveAll(dir))
+	s.check(os.WriteFile(dir, nil, 0o600))
+	s.Restart(0)
+	s.Nodes[0].AwaitList(1)
+	s.Nodes[1].AwaitList(1)
+	s.Propose([]int{0, 1}, "remove", "1", "--yes")
+	s.Nodes[0].AwaitList(2)
+	time.Sleep(time.Second) // a member that does not wait has stopped by now
+	s.check(os.Remove(dir))
+	s.AwaitRemoved(1)
+	hook.Start()
+	arrives(t, hook, "a", "kept")
 }
 
 // The owner is replaced by a node with an empty disk, which is then the only one with the secret.
