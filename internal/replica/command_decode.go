@@ -53,23 +53,16 @@ func (d *decoder) require(level uint64) { d.check(d.level >= level, "unknown kin
 
 func (d *decoder) header() Header {
 	h := Header{Incarnation: d.Uvarint(), Number: d.Uvarint()}
-	if h.Incarnation == 0 {
-		d.Fail("incarnation 0 is invalid")
-	}
-	if d.Err != nil {
+	if !d.check(h.Incarnation > 0, "incarnation 0 is invalid") {
 		return Header{}
 	}
 	return h
 }
 
 func (d *decoder) command() Command {
-	if len(d.Rest) > MaxCommand {
-		d.Fail("command too long")
-	}
+	d.check(len(d.Rest) <= MaxCommand, "command too long")
 	cmd := d.fields(d.Byte())
-	if len(d.Rest) > 0 {
-		d.Fail("extra bytes after the command")
-	}
+	d.check(len(d.Rest) == 0, "extra bytes after the command")
 	return cmd
 }
 
@@ -142,9 +135,7 @@ func (d *decoder) fields(kind byte) Command {
 func (d *decoder) publishOnce() *Publish {
 	p := &Publish{Connection: d.connection(), PacketID: d.packetID()}
 	d.message(&p.Message)
-	if p.Message.QoS != 2 {
-		d.Fail("packet identifier in a message whose QoS is not 2")
-	}
+	d.check(p.Message.QoS == 2, "packet identifier in a message whose QoS is not 2")
 	return p
 }
 
@@ -152,9 +143,8 @@ func (d *decoder) connect() *Connect {
 	c := &Connect{Connection: d.connection()}
 	flags := d.flags(connectEnd)
 	c.Clean = flags&connectClean != 0
-	if c.Bound = flags&connectBound != 0; c.Bound && d.level < level.Shares {
-		d.Fail("unknown flags")
-	}
+	c.Bound = flags&connectBound != 0
+	d.check(!c.Bound || d.level >= level.Shares, "unknown flags")
 	c.ClientID, c.User = string(d.clientID()), d.user(flags&connectUser != 0)
 	c.Expiry = d.uint32()
 	if flags&connectWill != 0 {
@@ -175,9 +165,8 @@ func (d *decoder) end() *End {
 	if e.HasUnsent = flags&endHasUnsent != 0; e.HasUnsent {
 		e.Unsent = d.Uvarint()
 	}
-	if e.Failed = flags&endFailed != 0; e.Failed && (d.level < level.Queues || !e.HasUnsent) {
-		d.Fail("unknown flags")
-	}
+	e.Failed = flags&endFailed != 0
+	d.check(!e.Failed || d.level >= level.Queues && e.HasUnsent, "unknown flags")
 	if flags&endClosure != 0 {
 		e.Closure = d.closure()
 	}
@@ -248,9 +237,7 @@ func (d *decoder) ascending() []uint64 {
 	least := uint64(0)
 	for i := range list {
 		step := d.Uvarint()
-		if step >= math.MaxUint64-least { // the next number must not overflow
-			d.Fail("number too large")
-		}
+		d.check(step < math.MaxUint64-least, "number too large") // the next number must not overflow
 		list[i] = least + step
 		least = list[i] + 1
 	}
@@ -279,25 +266,20 @@ func (d *decoder) suspect() *Suspect {
 // connection reads the number of a connection, which must not be 0.
 func (d *decoder) connection() uint64 {
 	n := d.Uvarint()
-	if n == 0 {
-		d.Fail("connection number 0 is invalid")
-	}
+	d.check(n > 0, "connection number 0 is invalid")
 	return n
 }
 
 // message reads the rest of the input as a message into m.
 func (d *decoder) message(m *Message) {
 	flags := d.flags(flagsEnd)
-	if flags&3 == 3 {
-		d.Fail("QoS 3 is invalid")
-	}
+	d.check(flags&3 != 3, "QoS 3 is invalid")
 	m.QoS = flags & 3
 	m.Retain = flags&flagRetain != 0
 	m.HasExpiry = flags&flagExpiry != 0
 	m.Topic = d.topic()
-	if m.Direct = flags&flagDirect != 0; m.Direct && (d.level < level.Queues || !topic.IsDirect(m.Topic)) {
-		d.Fail("unknown flags")
-	}
+	m.Direct = flags&flagDirect != 0
+	d.check(!m.Direct || d.level >= level.Queues && topic.IsDirect(m.Topic), "unknown flags")
 	if flags&flagSender != 0 {
 		m.Sender = d.sender()
 	}
@@ -325,8 +307,7 @@ func (d *decoder) topic() string {
 		return s
 	}
 	s := string(name)
-	if !topic.ValidName(s) {
-		d.Fail("invalid topic name")
+	if !d.check(topic.ValidName(s), "invalid topic name") {
 		return ""
 	}
 	d.topics.keep(s)
@@ -335,20 +316,15 @@ func (d *decoder) topic() string {
 
 func (d *decoder) properties() []byte {
 	b := d.Block(MaxCommand)
-	if len(b) == 0 {
-		d.Fail("the flag for properties is set, but there are none")
-	} else if !mqtt.CheckForward(b) {
-		d.Fail("invalid properties")
-	}
+	d.check(len(b) > 0, "the flag for properties is set, but there are none")
+	d.check(mqtt.CheckForward(b), "invalid properties")
 	return b
 }
 
 // flags reads a byte of flags, whose value must be less than the argument end.
 func (d *decoder) flags(end byte) byte {
 	b := d.Byte()
-	if b >= end {
-		d.Fail("unknown flags")
-	}
+	d.check(b < end, "unknown flags")
 	return b
 }
 
@@ -361,9 +337,7 @@ func (d *decoder) count(limit uint64) int { return int(d.AtMost(limit)) }
 // packetID reads a packet identifier, which must not be 0.
 func (d *decoder) packetID() uint16 {
 	id := d.uint16()
-	if id == 0 {
-		d.Fail("packet identifier 0 is invalid")
-	}
+	d.check(id > 0, "packet identifier 0 is invalid")
 	return id
 }
 

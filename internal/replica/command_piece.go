@@ -43,9 +43,8 @@ func (d *decoder) piece() *Piece {
 	d.require(level.Queues)
 	total, number := d.Uvarint(), d.uint16()
 	offset := uint64(number) * PieceSize
-	if total <= PieceSize || total > MaxCommand || offset >= total || uint64(len(d.Rest)) != min(total-offset, PieceSize) {
-		d.Fail("a piece of a long command has a wrong size or number")
-	}
+	fits := total > PieceSize && total <= MaxCommand && offset < total && uint64(len(d.Rest)) == min(total-offset, PieceSize)
+	d.check(fits, "a piece of a long command has a wrong size or number")
 	p := &Piece{Total: int(total), Number: int(number), Data: d.Rest}
 	d.Rest = nil
 	return p

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -33,9 +34,7 @@ type Condition struct {
 // unmet returns the Answer for the first condition that does not hold, or nil if all do.
 func (m *Machine) unmet(s *session, conditions []Condition, msg *Message) *Answer {
 	for i, c := range conditions {
-		if c.Topic == "" {
-			c.Topic = msg.Topic
-		}
+		c.Topic = cmp.Or(c.Topic, msg.Topic)
 		found, _ := m.retained.topics.Get(c.Topic)
 		var holds bool
 		switch c.Kind {

@@ -175,9 +175,7 @@ func (d *decoder) disconnect() *Disconnect {
 	d.require(level.Queues)
 	id := d.clientID()
 	c := &Disconnect{ClientID: string(id), EndSession: len(d.Rest) > 0 && d.level >= level.Shares}
-	if c.EndSession && d.Byte() != 1 {
-		d.Fail("unknown flags")
-	}
+	d.check(!c.EndSession || d.Byte() == 1, "unknown flags")
 	return c
 }
 

@@ -23,9 +23,7 @@ func (t *Timer) append(dst []byte) []byte {
 
 func (d *decoder) timer() *Timer {
 	t := &Timer{Cancel: d.flags(2) != 0, Name: string(d.Block(MaxTimerName)), Delay: time.Duration(d.AtMost(uint64(MaxDelay))), Address: d.address()}
-	if t.Cancel && t.Name == "" {
-		d.Fail("the timer to cancel has no name")
-	}
+	d.check(!t.Cancel || t.Name != "", "the timer to cancel has no name")
 	return t
 }
 

@@ -10,7 +10,6 @@ import (
 type TimerView struct {
 	ID      uint64 // rises with each timer that is set
 	Name    string
-	Holder  Holder
 	Due     int64    // the consensus time at which it will be published, unless the cluster stalls
 	Message *Message // has a Sender
 }
@@ -26,7 +25,7 @@ func (m *Machine) ViewTimers() iter.Seq[TimerView] {
 		}
 		for len(candidates) > 0 {
 			t := candidates.Remove(0)
-			if !yield(TimerView{t.id, t.name, t.line.Holder, m.consensusTimeOf(t.at), t.message}) {
+			if !yield(TimerView{t.id, t.name, m.consensusTimeOf(t.at), t.message}) {
 				return
 			}
 			for child := 1; child <= 2; child++ {
