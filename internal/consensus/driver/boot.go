@@ -5,6 +5,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -105,13 +106,7 @@ func (d *Driver) awaitsAnswer() bool {
 
 // booting counts the nodes that are in the observation phase, this one included.
 func (d *Driver) booting() int {
-	count := 1
-	for p := range d.peers {
-		if p != d.self && d.peers[p].booting {
-			count++
-		}
-	}
-	return count
+	return 1 + container.Count(d.peers, func(p peer) bool { return p.booting })
 }
 
 // hasLastOwn reports whether boot.last, if there is one, has been inserted into the driver's graph (the window) or is ancient.

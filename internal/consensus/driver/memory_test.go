@@ -101,7 +101,7 @@ func TestHold(t *testing.T) {
 		c.submit(0, 1)
 		c.run(50 * ms)
 	}
-	if s := n.Status(); s.State != Observing || !s.Held || !s.Ready || s.Own > 0 || c.ordered[0] < 15 {
+	if s := n.Status(); s.State != Observing || !n.held || !s.Ready || s.Own > 0 || c.ordered[0] < 15 {
 		t.Fatalf("held from the start it has ordered %d transactions: %+v", c.ordered[0], s)
 	}
 	n.Hold(false)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Snapshot is the state from which another driver can continue, after a restart or on a peer.
@@ -34,11 +35,8 @@ func (s *Snapshot) begins() bool { return s.Round > 0 && len(s.Judges) == 0 && l
 // complete adds the driver's fields to a snapshot of the engine. The argument ancient is the birth round below which events were ancient at
 // the time of the snapshot. All events that were not ancient then must still be in the window, the driver's copy of the graph.
 func (d *Driver) complete(of consensus.Snapshot, ancient uint64) Snapshot {
-	s := Snapshot{Snapshot: of, Thresholds: append([]uint64(nil), d.thresholds[:]...)}
-	s.Gaps = make([]uint64, len(s.Events))
-	for i, e := range s.Events {
-		s.Gaps[i] = d.window.byID[e.ID()].gap
-	}
+	s := Snapshot{Snapshot: of, Thresholds: slices.Clone(d.thresholds[:])}
+	s.Gaps = container.Map(s.Events, func(e *event.Event) uint64 { return d.window.byID[e.ID()].gap })
 	for creator := range d.peers {
 		last := d.window.highest(creator)
 		switch own := d.boot.last; {

@@ -54,10 +54,7 @@ func (s *Snapshot) Append(dst []byte) []byte {
 // estimateSize estimates the size of the encoded events in bytes, so that dst is allocated once.
 func (s *Snapshot) estimateSize() (bytes int) {
 	const overhead = 512 // bytes besides the payload, for an event with four parents, rounded up
-	for _, e := range s.Events {
-		bytes += len(e.Payload) + overhead
-	}
-	for _, e := range s.Last {
+	for _, e := range s.AllEvents() {
 		bytes += len(e.Payload) + overhead
 	}
 	return bytes

@@ -19,7 +19,6 @@ type Status struct {
 	Double    Double       // the first event that another process signed with this node's key
 	Foreign   bool         // a peer sent an event of this node that an earlier run or another process created
 	Memory    Memory       // whether the node has all its own events
-	Held      bool         // the node must not create events, see Hold
 	Ready     bool         // the node creates events, or would if Hold did not stop it
 	Founding  bool         // the node creates no events yet, has no data, and knows of no existing cluster
 	Absent    []int        // members that must connect before the cluster can be founded; nil if the node does not wait for any
@@ -70,7 +69,6 @@ func (d *Driver) Status() Status {
 		Double:    d.double,
 		Foreign:   d.foreign.Seq > 0,
 		Memory:    d.ownEventsStatus(),
-		Held:      d.held,
 		Ready:     d.boot.active || d.boot.ready,
 		Founding:  d.founding(),
 		Absent:    d.absent(),
