@@ -127,14 +127,12 @@ func (e *breachError) Unwrap() error { return e.error }
 
 // closeAfter closes the link according to why receive ended.
 func (p *peer) closeAfter(l *link, err error) ending {
-	var frame *frameError
-	var breach *breachError
 	switch {
-	case errors.As(err, &frame), errors.Is(err, event.ErrMalformed):
+	case errors.As(err, new(*frameError)), errors.Is(err, event.ErrMalformed):
 		p.punishMalformed(err) // block before closing, so that the peer cannot reconnect at once
 		l.close(codeMalformed, "malformed message")
 		return endedBlamed
-	case errors.As(err, &breach):
+	case errors.As(err, new(*breachError)):
 		p.breaches.Add(1)
 		p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", p.block()))
 		l.close(codeMisbehaved, "misbehaviour")

@@ -34,10 +34,7 @@ func (t *Transport) offered() []string {
 // are refused, and their connections end. It may be called before Run, and more than once.
 func (t *Transport) Raise() {
 	t.raised.Store(true)
-	for _, p := range t.peers() {
-		if p == nil {
-			continue
-		}
+	for _, p := range withoutSelf(t.peers()) {
 		if l := p.latestLink(); l != nil && t.isTooOld(l) {
 			p.notices.differs.warn(p.log(), tooOld, zap.Stringer("remote_addr", l.conn.RemoteAddr()))
 			l.close(outdated.code, outdated.reason)

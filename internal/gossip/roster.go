@@ -34,7 +34,6 @@ type Roster struct {
 // View is a transport bound to one roster. It keeps using that roster's indexes and epoch after the roster has been replaced.
 type View struct {
 	roster Roster
-	t      *Transport
 	peers  []*peer // nil for this node
 }
 
@@ -51,7 +50,7 @@ func (s *role) member() bool { return s.index < s.Members }
 func (t *Transport) SetRoster(r Roster) *View {
 	t.rosterMu.Lock()
 	defer t.rosterMu.Unlock()
-	old, v := t.view.Load(), &View{roster: r, t: t, peers: make([]*peer, len(r.Peers))}
+	old, v := t.view.Load(), &View{roster: r, peers: make([]*peer, len(r.Peers))}
 	for i, m := range r.Peers {
 		if t.cfg.Key.PublicKey.Equal(m.Key) {
 			t.home.Store(&m)
@@ -67,13 +66,13 @@ func (t *Transport) SetRoster(r Roster) *View {
 	}
 	t.view.Store(v)
 	t.entrance.resize(r.Members)
-	for _, p := range old.peers {
-		if p != nil && !slices.Contains(v.peers, p) {
+	for _, p := range withoutSelf(old.peers) {
+		if !slices.Contains(v.peers, p) {
 			p.stop()
 		}
 	}
-	for _, p := range v.peers {
-		if p != nil && r.Handler != old.roster.Handler {
+	for _, p := range withoutSelf(v.peers) {
+		if r.Handler != old.roster.Handler {
 			p.announce()
 		}
 	}
@@ -83,8 +82,8 @@ func (t *Transport) SetRoster(r Roster) *View {
 
 // startPeers starts the goroutines of new peers, if the transport runs. The caller holds rosterMu.
 func (t *Transport) startPeers() {
-	for _, p := range t.peers() {
-		if p != nil && p.cancel == nil && t.running != nil {
+	for _, p := range withoutSelf(t.peers()) {
+		if p.cancel == nil && t.running != nil {
 			var ctx context.Context
 			ctx, p.cancel = context.WithCancel(t.running)
 			t.wg.Go(func() { p.serve(ctx) })
@@ -99,6 +98,11 @@ func (t *Transport) peers() []*peer { return t.view.Load().peers }
 func (t *Transport) members() []*peer {
 	v := t.view.Load()
 	return v.peers[:v.roster.Members]
+}
+
+// withoutSelf returns a copy of a roster's peers without this node's entry.
+func withoutSelf(peers []*peer) []*peer {
+	return slices.DeleteFunc(slices.Clone(peers), func(p *peer) bool { return p == nil })
 }
 
 // find returns the peer with the key, or nil.
@@ -179,11 +183,8 @@ func (t *Transport) Move(book *addressbook.Book) {
 	if at, ok := book.Find(&t.cfg.Key.PublicKey); ok {
 		t.home.Store(&membership.Member{Number: t.home.Load().Number, Addr: book.Members[at].Addr})
 	}
-	for _, p := range t.peers() {
-		if p == nil || p.addr() == "" {
-			continue
-		}
-		if at, ok := book.Find(p.key); ok {
+	for _, p := range withoutSelf(t.peers()) {
+		if at, ok := book.Find(p.key); ok && p.addr() != "" {
 			p.move(membership.Member{Number: p.number(), Addr: book.Members[at].Addr})
 		}
 	}

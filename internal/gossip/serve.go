@@ -113,9 +113,8 @@ func (p *peer) serveStream(conn *quic.Conn, stream *quic.Stream, serve func([]by
 // readRequest reads a request, which must be the only data on the stream. If the request is malformed, the error wraps errRequest.
 func readRequest(r io.Reader) ([]byte, error) {
 	request, err := readFrame(r, MaxRequest)
-	var frame *frameError
 	switch {
-	case errors.As(err, &frame), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+	case errors.As(err, new(*frameError)), errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return nil, fmt.Errorf("%w: %w", errRequest, err)
 	case err != nil:
 		return nil, err

@@ -3,6 +3,8 @@ package gossip
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // counters are the running totals for one peer's PeerStatus.
@@ -71,13 +73,7 @@ type PeerStatus struct {
 
 // Peers returns the status of all other members, in the address book's order.
 func (t *Transport) Peers() []PeerStatus {
-	all := make([]PeerStatus, 0, len(t.members()))
-	for _, p := range t.members() {
-		if p != nil {
-			all = append(all, p.status())
-		}
-	}
-	return all
+	return container.Map(withoutSelf(t.members()), (*peer).status)
 }
 
 func (p *peer) status() PeerStatus {

@@ -170,10 +170,8 @@ func (t *Transport) fail(err error) { pace.TrySend(t.failed, err) }
 func (t *Transport) stop(listener *quic.Listener) {
 	t.rosterMu.Lock()
 	t.running = nil
-	for _, p := range t.peers() {
-		if p != nil {
-			p.stop()
-		}
+	for _, p := range withoutSelf(t.peers()) {
+		p.stop()
 	}
 	t.rosterMu.Unlock()
 	_ = listener.Close()
