@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // adminCommand receives the result of a command that an operator has submitted.
@@ -130,12 +131,10 @@ func (b *Broker) Order(ctx context.Context, from fair.Key, commands ...replica.C
 			return nil, err
 		}
 	}
-	select {
-	case <-s.ordered:
-		return s.outcomes, nil
-	case <-ctx.Done():
+	if !pace.Await(ctx, s.ordered) {
 		return nil, ctx.Err()
 	}
+	return s.outcomes, nil
 }
 
 // commandBatch collects the outcomes of the commands of one call of Order.

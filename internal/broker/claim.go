@@ -186,9 +186,7 @@ func (d *dispatcher) tellClaim(c *client, k *claim) {
 	payload, _ := json.Marshal(notice) // cannot fail for this type
 	if e, ok := c.noticeEntry(&replica.Message{Topic: topic.ClaimPrefix + k.name, Payload: payload}, idList(k.id)); ok {
 		e.Message.extras.claim = k
-		c.outbox.push(&e)
-		d.work++
-		d.wakeLater(c)
+		d.push(c, &e)
 	}
 }
 

@@ -273,9 +273,7 @@ func (d *dispatcher) deliverToHits(m *replica.Message, at position, now int64) {
 		}
 		e.Message.extras, e.QoS, e.Retain = extras(h.ids, properties, h.sender), min(h.qos, m.QoS), m.Retain && h.retain
 		if e.Size = e.Message.size(); c.outbox.accepts(&e, at.index) {
-			c.outbox.push(&e)
-			d.work++
-			d.wakeLater(c)
+			d.push(c, &e)
 		}
 	}
 	d.broker.queued.unref(e.Message.body)
@@ -303,6 +301,13 @@ func (d *dispatcher) match(c *client, s subscription) {
 	if s.id != 0 {
 		h.ids = append(h.ids, s.id)
 	}
+}
+
+// push queues an entry for the client, whose writer is woken at the end of the batch.
+func (d *dispatcher) push(c *client, e *session.Entry[outgoing]) {
+	c.outbox.push(e)
+	d.work++
+	d.wakeLater(c)
 }
 
 // wakeLater wakes the client's writer at the end of the batch.

@@ -24,10 +24,8 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 		if !e.Free {
 			e.Message.body = d.broker.queued.shareLarge(e.Message.message)
 		}
-		c.outbox.push(&e)
+		d.push(c, &e)
 		d.broker.queued.unref(e.Message.body)
-		d.work++
-		d.wakeLater(c)
 	}
 }
 

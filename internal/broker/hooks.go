@@ -72,9 +72,6 @@ type Delivered struct {
 // Topic returns the message's topic.
 func (d Delivered) Topic() string { return d.message.Topic }
 
-// Size returns the length of the payload.
-func (d Delivered) Size() int { return len(d.message.Payload) }
-
 // Payload returns a copy of the payload.
 func (d Delivered) Payload() []byte { return bytes.Clone(d.message.Payload) }
 

@@ -39,9 +39,7 @@ func (c *client) announceLevel(ack *mqtt.Connack) {
 // tell queues a notice behind the client's other messages.
 func (d *dispatcher) tell(c *client, m *replica.Message) {
 	if e, ok := c.noticeEntry(m, nil); ok {
-		c.outbox.push(&e)
-		d.work++
-		d.wakeLater(c)
+		d.push(c, &e)
 	}
 }
 

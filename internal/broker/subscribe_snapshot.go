@@ -9,6 +9,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -36,9 +37,7 @@ type snapshot struct {
 // noteFilters remembers the filters of a SUBSCRIBE that may ask for snapshots, before a hook rewrites them.
 func (q *request) noteFilters(p *mqtt.Subscribe) {
 	if bytes.Contains(p.UserProperties, []byte(snapshotProperty)) {
-		for _, s := range p.Subscriptions {
-			q.snapshots = append(q.snapshots, snapshot{asked: s.Filter})
-		}
+		q.snapshots = container.Map(p.Subscriptions, func(s mqtt.Subscription) snapshot { return snapshot{asked: s.Filter} })
 	}
 }
 

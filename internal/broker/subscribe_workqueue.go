@@ -143,9 +143,7 @@ func (d *dispatcher) sendJobs(assigns []replica.Effect) {
 		if _, e.Withheld = c.outbox.withholds(&e, job.Position.Index, job.Queue); e.Withheld && strings.HasSuffix(job.Queue, topic.DeadSuffix) {
 			continue // a dead letter that the client may not read stays assigned to it; if refused, it would be assigned again at once
 		}
-		c.outbox.push(&e)
-		d.work++
-		d.wakeLater(c)
+		d.push(c, &e)
 	}
 }
 
