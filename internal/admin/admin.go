@@ -158,9 +158,6 @@ func Resolve(addr string, open bool) (*net.TCPAddr, error) {
 // Addr returns the listening address.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
-// Close closes the listener if Run is never called.
-func (s *Server) Close() error { return s.listener.Close() }
-
 // Run serves until ctx is done, which is not an error, or the listener fails. It is called once and closes the
 // listener.
 func (s *Server) Run(ctx context.Context) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -42,13 +43,9 @@ func (s *Server) routeOf(r *http.Request) *route {
 
 // noRoute returns the error for a request without a route: 404 for an unknown path, 405 for a wrong method.
 func (s *Server) noRoute(w http.ResponseWriter, r *http.Request) error {
-	var methods []string
-	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
-		if s.routeOf(&http.Request{Method: method, URL: r.URL}) != nil {
-			methods = append(methods, method)
-		}
-	}
-	if methods == nil {
+	methods := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete}
+	methods = slices.DeleteFunc(methods, func(method string) bool { return s.routeOf(&http.Request{Method: method, URL: r.URL}) == nil })
+	if len(methods) == 0 {
 		return notFound("there is no such route: /v1/openapi.json lists them, and names in a path are percent-encoded")
 	}
 	w.Header().Set("Allow", strings.Join(methods, ", "))

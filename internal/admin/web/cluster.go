@@ -7,6 +7,8 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A meter shows a warning once nearLimit per cent of its limit are used, and an alarm from atLimit per cent on.
@@ -64,12 +66,8 @@ func askCluster(v *visit) (*cluster, error) {
 func join(list admin.MemberList, answers inspect.Nodes) *cluster {
 	c := &cluster{MemberList: list}
 	for _, m := range list.Members {
-		n := node{Member: m}
-		for _, silent := range answers.Meta.Silent {
-			if silent.Node == m.Node {
-				n.Silence = silent.Reason
-			}
-		}
+		silent := container.Find(answers.Meta.Silent, func(s rpc.Silent) bool { return s.Node == m.Node })
+		n := node{Member: m, Silence: silent.Reason}
 		if i := slices.IndexFunc(answers.Data, func(a inspect.Node) bool { return a.Node == m.Node }); i >= 0 {
 			n.Says = &answers.Data[i]
 			n.Meters = meters(n.Says, false)

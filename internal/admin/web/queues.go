@@ -3,11 +3,13 @@ package web
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // queue is a row of the queues page.
@@ -25,13 +27,9 @@ func (q queue) Room() meter {
 
 func queues(v *visit) (any, error) {
 	all, err := get[admin.QueueList](v, "/v1/queues")
-	var found []queue
-	for _, q := range all.Queues {
-		if strings.Contains(q.Name, v.Query.Get("like")) {
-			found = append(found, queue{q})
-		}
-	}
-	return paginate(v, found, pageRows), err
+	found := slices.DeleteFunc(all.Queues, func(q admin.Queue) bool { return !strings.Contains(q.Name, v.Query.Get("like")) })
+	rows := container.Map(found, func(q admin.Queue) queue { return queue{q} })
+	return paginate(v, rows, pageRows), err
 }
 
 func setQueue(v *visit) (next, outcome string, err error) {
