@@ -35,7 +35,7 @@ func (s *Store) warn() {
 const maxCompared = 100
 
 // shadowed returns the lines of the first maxNamed entries that have no effect, because earlier entries of the user cover them.
-func (p *permissions) shadowed() (lines []int) {
+func (p *permissions) shadowed() []int {
 	effect := map[int]bool{} // by line: whether the entry has an effect
 	for _, rules := range p.users {
 		for _, list := range [][]check{rules.publish, rules.subscribe} {
@@ -51,22 +51,14 @@ func (p *permissions) shadowed() (lines []int) {
 			}
 		}
 	}
-	for _, line := range slices.Sorted(maps.Keys(effect)) {
-		if !effect[line] && len(lines) < maxNamed {
-			lines = append(lines, line)
-		}
-	}
-	return lines
+	lines := slices.DeleteFunc(slices.Sorted(maps.Keys(effect)), func(line int) bool { return effect[line] })
+	return lines[:min(len(lines), maxNamed)]
 }
 
 // unknownUsers returns the users who have permissions but are not in users.toml, sorted.
-func (p *permissions) unknownUsers(a *accounts) (unknown []string) {
-	for _, user := range slices.Sorted(maps.Keys(p.users)) {
-		if user != Everyone && user != "" && a.hashes[user] == nil {
-			unknown = append(unknown, user)
-		}
-	}
-	return unknown
+func (p *permissions) unknownUsers(a *accounts) []string {
+	known := func(user string) bool { return user == Everyone || user == "" || a.hashes[user] != nil }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.users)), known)
 }
 
 // unknownEscape matches % followed by a letter other than those of the placeholders %u and %c.

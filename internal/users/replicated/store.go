@@ -9,6 +9,7 @@
 package replicated
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"reflect"
@@ -154,9 +155,7 @@ func (s *Store) Len() int {
 // Limits returns a user's limits. An unknown user has none.
 func (s *Store) Limits(name string) users.Limits {
 	if u := s.find(name); u != nil {
-		if a := s.account(u); a != nil {
-			return a.Limits
-		}
+		return cmp.Or(s.account(u), &account{}).Limits
 	}
 	return users.Limits{}
 }
