@@ -177,9 +177,8 @@ func (p *Publisher) begin(ctx context.Context, c *Client) error {
 	c.reserve(lost)
 	for i, s := range lost {
 		err := s.submit(ctx, c)
-		var refused *RefusedError
 		switch {
-		case errors.As(err, &refused), errors.Is(err, ErrUncertain):
+		case errors.As(err, new(*RefusedError)), errors.Is(err, ErrUncertain):
 			s.finish(Position{}, err)
 		case err != nil:
 			p.mu.Lock()

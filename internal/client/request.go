@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Requests other than PUBLISH use these fixed packet ids. Publishes use the ids from 1 to Options.Inflight.
@@ -35,10 +36,8 @@ func (c *Client) SubscribeTo(ctx context.Context, p *mqtt.Subscribe) error {
 		return err
 	}
 	ack := answer.(*mqtt.Suback)
-	for _, code := range ack.Codes {
-		if code.Failed() {
-			return refusal(mqtt.TypeSubscribe, code, ack.ReasonString, ack.UserProperties)
-		}
+	if code := container.Find(ack.Codes, mqtt.ReasonCode.Failed); code.Failed() {
+		return refusal(mqtt.TypeSubscribe, code, ack.ReasonString, ack.UserProperties)
 	}
 	if p.UserProperties.Get("foxmq-from") != ack.UserProperties.Get("foxmq-from") {
 		return ErrNoHistory

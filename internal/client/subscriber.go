@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"hash/crc32"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -292,11 +293,7 @@ func (s *Subscriber) adopt(c *Client) {
 		return
 	}
 	s.dropQueue()
-	for id, r := range s.open {
-		if !r.taken {
-			delete(s.open, id)
-		}
-	}
+	maps.DeleteFunc(s.open, func(_ uint16, r *Received) bool { return !r.taken })
 }
 
 // skipsKnown reports whether a message in a persistent session must not be queued: it comes from a filter that the session had
