@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/trace/graph"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // report is one node's data for a trace. Its times are relative to Now, and therefore negative.
@@ -66,11 +67,8 @@ func (t *Tracer) copyOf(name string) (trace Trace, timelines []Timeline, found b
 	if r == nil {
 		return Trace{}, nil, false
 	}
-	timelines = make([]Timeline, 0, len(r.ordered)+len(r.unordered))
-	for _, w := range slices.AppendSeq(slices.Collect(maps.Values(r.ordered)), maps.Values(r.unordered)) {
-		timelines = append(timelines, *w)
-	}
-	return r.describe(), timelines, true
+	all := slices.AppendSeq(slices.Collect(maps.Values(r.ordered)), maps.Values(r.unordered))
+	return r.describe(), container.Map(all, func(w *Timeline) Timeline { return *w }), true
 }
 
 // marksOf returns the steps that a hashgraph event has taken on this node. The index is that of the traced message.
