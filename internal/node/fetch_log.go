@@ -2,6 +2,7 @@ package node
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -146,9 +147,7 @@ func (r *logReader) caughtUp() bool {
 		return false
 	}
 	now := n.cfg.Now()
-	if r.activeSince == 0 {
-		r.activeSince = now
-	}
+	r.activeSince = cmp.Or(r.activeSince, now)
 	switch {
 	case r.pending >= r.target:
 		return true

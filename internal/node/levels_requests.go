@@ -69,8 +69,7 @@ func (v *levels) requestLevel(ctx context.Context, peer int) (levelAnswer, error
 		return levelAnswer{}, err
 	}
 	s, clock, err := decodeLevelAnswer(b, len(v.node.peers))
-	ahead := time.Duration(clock - asked - (v.node.cfg.Clock.Wall()-asked)/2)
-	s.clock = &ahead
+	s.clock = new(time.Duration(clock - asked - (v.node.cfg.Clock.Wall()-asked)/2))
 	return s, err
 }
 

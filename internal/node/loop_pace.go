@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -17,10 +18,7 @@ const extraShare = 50
 // extraShare), assuming that all members make them equally often.
 func (l *loop) calibratePace() error {
 	e := &event.Event{Seq: 1, BirthRound: 1}
-	if err := e.Seal(l.node.domain); err != nil {
-		return fmt.Errorf("measure signature verification: %w", err)
-	}
-	if err := e.Sign(l.node.cfg.Key); err != nil {
+	if err := cmp.Or(e.Seal(l.node.domain), e.Sign(l.node.cfg.Key)); err != nil {
 		return fmt.Errorf("measure signature verification: %w", err)
 	}
 	l.verifyTime = time.Hour
