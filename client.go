@@ -1,6 +1,7 @@
 package foxmq
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -52,9 +53,7 @@ func newClient(name string, dial func(ctx context.Context) (net.Conn, error), lo
 	if err := checkName("client name", name); err != nil {
 		return nil, err
 	}
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	c := &Client{
 		name: name, dial: dial, log: log.With("client", name), id: programIDs + "client/" + name + "/" + rand.Text(),
 		subscriptions: map[*Subscription]struct{}{}, claims: map[*Claim]struct{}{}, replies: replies{lock: make(chan struct{}, 1)},

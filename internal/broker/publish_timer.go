@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -72,9 +73,7 @@ func (in *instructed) readTimerProperty(name, value string) error {
 
 // timer returns the instruction for a timer, and creates it if necessary.
 func (in *instructed) timer() *replica.Timer {
-	if in.Timer == nil {
-		in.Timer = &replica.Timer{}
-	}
+	in.Timer = cmp.Or(in.Timer, &replica.Timer{})
 	return in.Timer
 }
 

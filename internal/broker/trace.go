@@ -91,9 +91,7 @@ func (d *dispatcher) traceDelivery(c *client, o *outgoing, index uint64) {
 		p = &trace.Publication{Message: o.message, Index: index}
 	}
 	if delivery := d.broker.config.Tracer.Delivery(p, c.traced()); delivery != nil {
-		if o.extras == nil {
-			o.extras = &entryExtras{}
-		}
+		o.extras = cmp.Or(o.extras, &entryExtras{})
 		o.extras.trace = delivery
 	}
 }

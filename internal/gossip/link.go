@@ -63,12 +63,6 @@ func (l *link) close(code quic.ApplicationErrorCode, reason string) {
 	_ = l.conn.CloseWithError(code, reason)
 }
 
-// closedAsMalformed reports whether this node closed the connection because the peer sent malformed data.
-func closedAsMalformed(err error) bool {
-	var closed *quic.ApplicationError
-	return errors.As(err, &closed) && !closed.Remote && closed.ErrorCode == codeMalformed
-}
-
 // blamed reports whether the peer closed the connection because it found that this node broke the protocol, or is blocking this node.
 func blamed(err error) bool {
 	return closedWith(err, codeMalformed) || closedWith(err, codeMisbehaved) || closedWith(err, codePenalty)
@@ -76,8 +70,7 @@ func blamed(err error) bool {
 
 // closedWith reports whether the peer closed the connection with the code.
 func closedWith(err error, code quic.ApplicationErrorCode) bool {
-	var closed *quic.ApplicationError
-	return errors.As(err, &closed) && closed.Remote && closed.ErrorCode == code
+	return errors.Is(err, &quic.ApplicationError{Remote: true, ErrorCode: code})
 }
 
 // Delay returns half of the shortest round trip to a peer, and whether the peer is connected.

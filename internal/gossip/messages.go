@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -137,7 +138,7 @@ func (p *peer) closeAfter(l *link, err error) ending {
 		p.notices.breach.warn(p.log(), "peer misbehaves", zap.Error(err), zap.Duration("penalty", p.block()))
 		l.close(codeMisbehaved, "misbehaviour")
 		return endedBlamed
-	case closedAsMalformed(err):
+	case errors.Is(err, &quic.ApplicationError{ErrorCode: codeMalformed}): // closed by this node
 		return endedBlamed
 	case blamed(err):
 		p.notices.blocksUs.warn(p.log(), "peer blocks this node for a while", zap.Error(err))

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -177,9 +178,7 @@ func (c *checker) create(l *nodeRecord, f *eventInfo) {
 	c.made++
 	c.w.addToTrace('m', e.Creator, int(e.Seq), nil)
 	c.acknowledge(f, e.Creator, e.Time)
-	if l.born == 0 {
-		l.born = e.Seq
-	}
+	l.born = cmp.Or(l.born, e.Seq)
 	e.EachTransaction(func(_ int, b []byte) {
 		if tx, ok := decode(b); ok && tx.incarnation != driver.Incarnation(0, l.born) {
 			c.fail(Incarnation, "node %d uses incarnation %d, but its first event since the start was number %d", e.Creator, tx.incarnation, l.born)

@@ -1,6 +1,7 @@
 package level
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -141,9 +142,7 @@ func (r *Tracker) Promise(level uint64, now int64) bool {
 	if level > r.next || now < r.since+r.delay {
 		return false
 	}
-	if r.promisedAt == 0 {
-		r.promisedAt = now
-	}
+	r.promisedAt = cmp.Or(r.promisedAt, now)
 	return true
 }
 

@@ -5,8 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// newcomersPerTurn is how many new clients count as much as one full turn.
-const newcomersPerTurn = 16
+const newcomersPerTurn = 16 // so many new clients count as much as one full turn
 
 // Turns limits how many goroutines work at a time, and picks the next one fairly. A turn is the right to work. A goroutine with little work
 // does not queue behind all the busy ones, as it would in Go's scheduler. While turns are free, taking and ending one costs only a few

@@ -14,8 +14,7 @@ import (
 // PollInterval is how often a Watcher polls.
 const PollInterval = time.Second
 
-// reloadTimeout is how long Reload waits. The reload still happens afterwards.
-const reloadTimeout = 5 * time.Second
+const reloadTimeout = 5 * time.Second // how long Reload waits; the reload still happens afterwards
 
 // Watched detects changes of one file by polling. That works on every file system, for replaced files and through symbolic links.
 type Watched struct {
