@@ -211,8 +211,8 @@ func (s *Server) await(ctx context.Context, test func(*instance) (bool, string))
 	}
 }
 
-// Reload reads users, permissions, user sources, certificates and the address book now, and returns when they are in force, or after some
-// seconds if a file cannot be read so soon. Without it the node notices changes a little later.
+// Reload reads users, permissions, user sources, certificates and the address book now. It returns when they have been read, but waits at
+// most 5 s for each of them. An invalid file is logged and ignored. Without Reload the node notices changes a little later.
 func (s *Server) Reload() {
 	if i, _, _ := s.instance(); i != nil {
 		i.reload()

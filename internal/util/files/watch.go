@@ -59,20 +59,14 @@ func (f *Watched) warnIfReplaced() {
 
 // Watcher calls a function that polls files: periodically, and on request.
 type Watcher struct {
-	reloads chan func()     // the pending request, as the function that answers it
-	running context.Context // ends when Run has returned
-	stop    context.CancelFunc
+	reloads chan func() // the pending request, as the function that answers it
 }
 
 // NewWatcher returns a Watcher.
-func NewWatcher() *Watcher {
-	running, stop := context.WithCancel(context.Background())
-	return &Watcher{make(chan func(), 1), running, stop}
-}
+func NewWatcher() *Watcher { return &Watcher{make(chan func(), 1)} }
 
-// Run calls poll every PollInterval until ctx ends. After a Reload it calls poll at once, with force set.
+// Run calls poll every PollInterval until ctx ends. After a Reload it calls poll at once, with force set. It may be called again.
 func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
-	defer w.stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -86,9 +80,9 @@ func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
 	}
 }
 
-// Reload makes Run poll now, with force set, and waits for that. The wait is limited, since a disk may hang, or poll may be the caller.
+// Reload makes Run poll now, with force set, and waits for that. The wait is limited, since a disk may hang, or Run may have ended.
 func (w *Watcher) Reload() {
-	ctx, done := context.WithTimeout(w.running, reloadTimeout)
+	ctx, done := context.WithTimeout(context.Background(), reloadTimeout)
 	defer done()
 	select {
 	case w.reloads <- done:

@@ -90,12 +90,13 @@ func TestReloadWaitsForThePoll(t *testing.T) {
 		w := NewWatcher()
 		ctx, cancel := context.WithCancel(t.Context())
 		var takes, reloads atomic.Int64
-		go w.Run(ctx, func(force bool) {
+		count := func(force bool) {
 			if force {
 				time.Sleep(time.Duration(takes.Load()))
 				reloads.Add(1)
 			}
-		})
+		}
+		go w.Run(ctx, count)
 		reload := func(poll, want time.Duration, done int64) {
 			t.Helper()
 			takes.Store(int64(poll))
@@ -110,6 +111,12 @@ func TestReloadWaitsForThePoll(t *testing.T) {
 		time.Sleep(time.Minute)
 		cancel()
 		synctest.Wait()
-		reload(0, 0, 3)
+		reload(0, reloadTimeout, 3)
+
+		go w.Run(t.Context(), count) // as when the node starts anew within its process
+		synctest.Wait()
+		for i := range int64(20) {
+			reload(time.Second, time.Second, 5+i) // the request between the two runs is not lost
+		}
 	})
 }
