@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 )
 
-const newcomersPerTurn = 16 // so many new clients count as much as one full turn
-
 // Turns limits how many goroutines work at a time, and picks the next one fairly. A turn is the right to work. A goroutine with little work
 // does not queue behind all the busy ones, as it would in Go's scheduler. While turns are free, taking and ending one costs only a few
 // atomic operations.
@@ -67,7 +65,6 @@ type Turn struct {
 	of    *Turns
 	who   Key
 	taken bool
-	known bool          // the client has done some work
 	work  int64         // work done in this turn; Due resets it while nobody waits
 	ready chan struct{} // signals that the turn was granted; nil until the first wait
 }
@@ -100,9 +97,6 @@ func (t *Turn) wait() {
 	all := t.of
 	all.mu.Lock()
 	all.wanted.Add(1)
-	if !t.known { // a stream of new clients, each with its own head start, would never let the others have a turn
-		all.waiting.Spread(t.who, all.length/newcomersPerTurn)
-	}
 	all.waiting.Push(t.who, t.ready, 0)
 	all.waits++
 	all.give()
@@ -111,7 +105,7 @@ func (t *Turn) wait() {
 }
 
 // Spend records an amount of work done in this turn, in the same unit as the length given to NewTurns.
-func (t *Turn) Spend(work int) { t.work, t.known = t.work+int64(work), true }
+func (t *Turn) Spend(work int) { t.work += int64(work) }
 
 // Due reports whether the turn should end: it has done its amount of work, and other goroutines wait. If none waits, the count restarts.
 func (t *Turn) Due() bool {

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 )
 
 const turnLength = 100
@@ -130,35 +129,4 @@ func BenchmarkTurn(b *testing.B) {
 		turn.Spend(1)
 		turn.End()
 	}
-}
-
-// TestNewcomersLetOthersHaveTurns: a client that has just worked does not wait for a whole crowd of new ones from its address.
-func TestNewcomersLetOthersHaveTurns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		turns := NewTurns(1, 1600)
-		var working sync.WaitGroup
-		served := 0 // belongs to whoever has the turn
-		old := turns.Turn(key(1, 0))
-		old.Take()
-		for i := range 1000 {
-			working.Go(func() {
-				turn := turns.Turn(key(1, 1+i))
-				turn.Take()
-				served++
-				time.Sleep(time.Millisecond)
-				turn.Spend(1)
-				turn.End()
-			})
-		}
-		synctest.Wait()
-		old.Spend(100)
-		old.End()
-		old.Take()
-		before := served
-		old.End()
-		working.Wait()
-		if before > newcomersPerTurn {
-			t.Errorf("%d newcomers go first", before)
-		}
-	})
 }
