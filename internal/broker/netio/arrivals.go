@@ -123,6 +123,7 @@ func (a *Arrivals) LetOthersGo(s *Source) {
 
 // Handled records that the owner has handled a packet, and wakes the readers that wait for that.
 func (s *Source) Handled() {
+	s.Turn.SetUser(established)
 	if s.handled.Add(1); s.awaited.Load() != nil {
 		close(*s.awaited.Swap(nil))
 	}

@@ -39,7 +39,7 @@ func TestAClosedSocketDoesNotJoinACrowdedLine(t *testing.T) {
 			waiter.End()
 		}()
 	}
-	kit.Await(t, "a crowd", holder.Crowded)
+	kit.Await(t, "a crowd", new(turns.Turn(fair.Key{})).Crowded)
 
 	var s Source
 	s.Init(ours, idleOwner{}, 100, turns, fair.Key{Client: 1})

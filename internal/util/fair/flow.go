@@ -17,6 +17,7 @@ type flow[T any] struct {
 
 	credit   uint64     // head start of a child that was idle: its start time may be this far before the field now
 	now      uint64     // current virtual time: the start time of the child served last; initially equal to credit
+	aged     uint64     // the cost that was too small to advance now; see age
 	latest   uint64     // highest finish time of any child
 	spread   uint64     // the earliest start time of the next child that is passed to Queue.Spread
 	arrivals uint64     // number of times that a child has entered the heap
@@ -73,6 +74,7 @@ func (f *flow[T]) served(cost uint64) {
 		p.latest = max(p.latest, f.finish)
 		if f.empty() {
 			p.leave(f)
+			p.age(cost)
 			continue
 		}
 		f.start = f.finish
@@ -86,12 +88,22 @@ func (f *flow[T]) charge(cost uint64) {
 		p := f.parent
 		if !f.waiting() {
 			f.finish = p.due(f.finish) + cost
+			p.age(cost)
 		} else {
 			f.start += cost
 			f.finish = f.start
 			p.down(f.index)
 		}
 		p.latest = max(p.latest, f.finish)
+	}
+}
+
+// age advances the virtual time for the cost of a child that has stopped waiting. Requests with a head start do not advance it otherwise,
+// so a stream of new children would starve the others. It takes half of a child's share, so that busy children still fall behind idle ones.
+func (f *flow[T]) age(cost uint64) {
+	if others := uint64(len(f.heap)); others > 0 {
+		f.aged += cost
+		f.now, f.aged = f.now+f.aged/(2*others+2), f.aged%(2*others+2)
 	}
 }
 

@@ -245,3 +245,43 @@ func TestUsersTakeTurns(t *testing.T) {
 		t.Errorf("served: %v", served)
 	}
 }
+
+// ways has the two ways to pay for a request: in advance, or afterwards as Turns does.
+var ways = map[string]struct{ before, after int64 }{"in advance": {before: 10}, "afterwards": {after: 10}}
+
+func TestAStreamOfNewcomersStarvesNobody(t *testing.T) {
+	const crowd = 50
+	for name, cost := range ways {
+		q, old := NewQueue[Key](1000), key(1, 0)
+		for i := range crowd {
+			q.Push(key(1, i), key(1, i), cost.before)
+		}
+		for i, waited := crowd, 0; i < 2000; i++ {
+			who := next(q)
+			q.Charge(who, cost.after)
+			if who == old {
+				waited = 0
+			} else if who, waited = key(1, i), waited+1; waited > 4*crowd {
+				t.Fatalf("%s: a client has waited for %d newcomers", name, waited)
+			}
+			q.Push(who, who, cost.before)
+		}
+	}
+}
+
+func TestAQuietClientPassesManyThatAskAgainAndAgain(t *testing.T) {
+	const crowd = 50
+	for name, cost := range ways {
+		q := NewQueue[Key](1000)
+		for i := range crowd {
+			q.Push(key(1, i), key(1, i), cost.before)
+		}
+		for i := range 1000 * crowd {
+			who := next(q)
+			q.Charge(who, cost.after)
+			if q.Push(who, who, cost.before); i > 3*crowd && !q.Ahead(key(1, crowd)) {
+				t.Fatalf("%s: it would have to wait after %d requests", name, i)
+			}
+		}
+	}
+}

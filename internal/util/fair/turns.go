@@ -69,6 +69,9 @@ type Turn struct {
 	ready chan struct{} // signals that the turn was granted; nil until the first wait
 }
 
+// SetUser changes the user of the client's Key.
+func (t *Turn) SetUser(user uint64) { t.who.User = user }
+
 // TryTake takes the turn if that is possible without waiting, and reports whether it is taken now.
 func (t *Turn) TryTake() bool {
 	if !t.taken && t.of.wanted.Load() == 0 && t.of.take() {
@@ -77,8 +80,8 @@ func (t *Turn) TryTake() bool {
 	return t.taken
 }
 
-// Crowded reports whether hundreds of goroutines wait for a turn.
-func (t *Turn) Crowded() bool { return t.of.wanted.Load() >= 256 }
+// Crowded reports whether taking the turn would mean waiting with dozens of other goroutines.
+func (t *Turn) Crowded() bool { return !t.taken && t.of.wanted.Load() >= 32 }
 
 // Take takes the turn, unless it is taken already, and waits if necessary.
 func (t *Turn) Take() {
