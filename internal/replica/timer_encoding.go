@@ -57,8 +57,10 @@ func (l *loader) timers() record {
 	return s
 }
 
+// appendKey spreads consecutive timers over 32 ranges of keys. The store keeps all new records between two old keys in one array, and
+// growing a very long one holds up the garbage collector, and with it all clients.
 func (t *delayed) appendKey(dst []byte) []byte {
-	return binary.BigEndian.AppendUint64(append(dst, recordTimer), t.id)
+	return binary.BigEndian.AppendUint64(append(dst, recordTimer, byte(t.id%32)), t.id)
 }
 
 func (t *delayed) appendValue(dst []byte) []byte {

@@ -415,6 +415,22 @@ func TestManyClaimsFillTheWindow(t *testing.T) {
 	}
 }
 
+func TestTimersFillTheWindowSoonerThanMessages(t *testing.T) {
+	inFlight := func(in *replica.Instructions) int {
+		p := testPool(1 << 20)
+		for range 1000 {
+			if err := p.TrySubmit(fair.Key{}, &replica.Publish{Message: replica.Message{Topic: "t"}, Instructions: in}, replica.Token{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		p.Fill(nil, boot, 1<<20)
+		return p.flying.Len()
+	}
+	if timers, messages := inFlight(&replica.Instructions{Timer: &replica.Timer{}}), inFlight(nil); timers == 0 || timers > messages/3 {
+		t.Errorf("the window takes %d timers or %d messages", timers, messages)
+	}
+}
+
 // Holders that leave together take turns with another client, and a holder that connects again stays behind its own end.
 func TestHoldersThatLeaveLetOthersPass(t *testing.T) {
 	const holders = 1000

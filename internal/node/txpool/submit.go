@@ -41,12 +41,17 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 		return err
 	}
 	_, connect := cmd.(*replica.Connect)
-	p.add(from, &transaction{command: b.keep(from, b.scratch), token: token, connect: connect, cost: int32(cost), work: work(cmd), since: since})
+	_, end := cmd.(*replica.End)
+	p.add(from, &transaction{command: b.keep(from, b.scratch), token: token, connect: connect, end: end, cost: int32(cost), work: work(cmd), since: since})
 	return nil
 }
 
-// work returns the extra bytes that a command counts in the queue and the window. Releasing a claim takes as long as a small transaction.
+// work returns the extra bytes that a command counts in the queue and the window. Releasing a claim takes as long as a small transaction,
+// and setting a timer several times as long.
 func work(cmd replica.Command) int32 {
+	if p, ok := cmd.(*replica.Publish); ok && p.Instructions != nil && p.Instructions.Timer != nil {
+		return 3 * transactionOverhead
+	}
 	if end, ok := cmd.(*replica.End); ok && end.Closure != nil {
 		return int32(end.Closure.Held) * transactionOverhead
 	}
@@ -124,7 +129,7 @@ func (p *Pool) put(from fair.Key, t *transaction) bool {
 	defer p.mu.Unlock()
 	p.bytes += int(t.cost)
 	held := p.bulk.shut() && !p.waits()
-	if t.work > 0 {
+	if t.end && t.work > 0 {
 		p.waiting.Spread(from, int64(t.cost))
 	}
 	p.waiting.Push(from, *t, int64(t.cost+t.work))

@@ -35,6 +35,9 @@ func (u untyped[T]) Swap(i, j int) {
 func (u *untyped[T]) Push(x any) {
 	item := x.(T)
 	item.Moved(len(*u))
+	if len(*u) == cap(*u) { // append would copy a large heap three times as often, and a copy cannot be preempted
+		*u = append(make([]T, 0, 2*len(*u)), *u...)
+	}
 	*u = append(*u, item)
 }
 
