@@ -101,3 +101,13 @@ func TestInterruptedCheckpointIsNotLost(t *testing.T) {
 		t.Error(later)
 	}
 }
+
+// A removed member asks about the epoch that removed it. A peer that has not begun that epoch does not count, even if it has the link.
+func TestAPeerInTheOldEpochDoesNotReleaseARemovedMember(t *testing.T) {
+	n, link := founders(t)
+	n.links.receive(2, link(1, 3))
+	var answer bytes.Buffer
+	if err := n.links.serve(1, []byte{transfer.AskLinks, 1}, &answer); err != nil || !bytes.Equal(answer.Bytes(), []byte{0}) {
+		t.Errorf("answer %x, %v", answer.Bytes(), err)
+	}
+}
