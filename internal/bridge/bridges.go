@@ -67,7 +67,7 @@ type Node interface {
 // Bridges runs the cluster's bridges on one node.
 type Bridges struct {
 	cfg     Config
-	status  *rpc.Question[struct{}, []Status]
+	status  *rpc.Question[statusRequest, []Status]
 	view    atomic.Pointer[replica.Bridges]
 	changed pace.Signal               // raised when this node's copy of the bridges' replicated state has changed
 	runners atomic.Pointer[[]*runner] // sorted by name
@@ -80,7 +80,7 @@ func New(cfg Config) *Bridges {
 	b := &Bridges{cfg: cfg, changed: pace.NewSignal(), leave: pace.NewSignal(), left: make(chan struct{})}
 	b.view.Store(&replica.Bridges{})
 	b.runners.Store(new([]*runner))
-	b.status = rpc.Define(cfg.Members, "bridges", func(context.Context, *struct{}) ([]Status, error) { return b.Status(), nil })
+	b.status = rpc.Define(cfg.Members, "bridges", func(_ context.Context, q *statusRequest) ([]Status, error) { return b.statusFrom(q.From), nil })
 	return b
 }
 

@@ -80,22 +80,31 @@ func (r *runner) watchBacklog(ctx context.Context) {
 // watchGaps moves the bridge past a part of the stream that no member has, as after a restore. Otherwise no node could run the bridge.
 func (r *runner) watchGaps(ctx context.Context) {
 	for r.spec.Sends && pace.Sleep(ctx, time.Second) {
-		s := r.state()
-		to := r.available(s.Position)
-		if s.Term != 0 || to == s.Position {
-			continue
-		}
-		answers, silent := r.bridges.status.All(ctx, &struct{}{})
-		for _, a := range answers {
-			theirs := find(a.Value, s.Name)
-			if to = min(to, theirs.Available); theirs.Place != s.Position {
-				to = 0
+		if s := r.state(); s.Term == 0 {
+			if to := r.gapEnd(ctx, s.Position); to > s.Position {
+				r.steer(ctx, replica.SteerBridge{Action: replica.Skip, Index: to, Cause: replica.Gone})
 			}
 		}
-		if len(silent) == 0 && to > s.Position {
-			r.steer(ctx, replica.SteerBridge{Action: replica.Skip, Index: to, Cause: replica.Gone})
+	}
+}
+
+// gapEnd returns the first index, at or after from, that some member has or may still get. It returns from unless all members answer.
+func (r *runner) gapEnd(ctx context.Context, from uint64) uint64 {
+	to := r.available(from)
+	if to == from {
+		return from
+	}
+	answers, silent := r.bridges.status.All(ctx, &statusRequest{From: from})
+	for _, a := range answers {
+		theirs := find(a.Value, r.spec.Name)
+		if to = min(to, theirs.Available); theirs.Place != from {
+			return from
 		}
 	}
+	if len(silent) > 0 {
+		return from
+	}
+	return to
 }
 
 // available returns the first stream index, at or after position, that this node's history has or that the stream has yet to reach.

@@ -129,7 +129,7 @@ func (b *Bridges) Skip(ctx context.Context, name string, to uint64) (Loss, error
 }
 
 func (b *Bridges) pastOldest(ctx context.Context, s *replica.Bridge) (uint64, error) {
-	answer, _ := b.status.One(ctx, s.Owner, &struct{}{}) // without an answer, the status is zero
+	answer, _ := b.status.One(ctx, s.Owner, &statusRequest{}) // without an answer, the status is zero
 	switch status := find(answer, s.Name); {
 	case !status.Running:
 		return 0, fmt.Errorf("%w: the bridge has no owner that reports its oldest unsent message; give an index", ErrSkip)

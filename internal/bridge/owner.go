@@ -98,6 +98,9 @@ func (o *owner) renew(ctx context.Context) error {
 			return errDeposed
 		}
 		o.window.skip(connector.RecordID{Index: s.Position})
+		if gap := o.window.firstGap(s.Position); gap.Last > 0 {
+			o.steer(ctx, replica.SteerBridge{Action: replica.Skip, Index: gap.Last + 1, Cause: replica.Gone})
+		}
 		position, finished := o.window.progress()
 		moved := position > s.Position && (finished > reported || o.farApart(s.Position, position))
 		if now := time.Now(); moved || now.Sub(*o.renewed.Load()) > o.lease/4 {

@@ -55,6 +55,9 @@ func (o *owner) read(ctx context.Context) error {
 			o.window.add(records, next)
 		case s.Position > from:
 			o.window.skip(connector.RecordID{Index: s.Position})
+		case unfinished < from && o.window.delayed(): // a failing key before a gap must not hold back the other keys after it
+			o.window.passGap(from, o.gapEnd(ctx, from))
+			pace.Sleep(ctx, time.Second)
 		case unfinished < from: // send all that comes before a gap, so that only the gap is skipped
 			pace.Sleep(ctx, tick)
 		case ctx.Err() == nil:

@@ -164,7 +164,7 @@ func (a targetPositions) has(r *connector.Record) bool {
 	return ok && !before(last, r.ID)
 }
 
-// commitPosition returns the position to commit with a batch: its last record's ID, or zero if an earlier record is still waiting.
+// commitPosition returns the position to commit with a batch: its last record's ID, or zero if an earlier record or gap remains.
 func (w *window) commitPosition(batch []connector.Record) (last connector.RecordID) {
 	for i := range batch {
 		if before(last, batch[i].ID) {
@@ -173,7 +173,8 @@ func (w *window) commitPosition(batch []connector.Record) (last connector.Record
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.anyLane(func(l *lane) bool { return len(l.records) > 0 && before(l.records[0].ID, last) }) {
+	afterGap := len(w.gaps) > 0 && w.gaps[0].First < last.Index
+	if afterGap || w.anyLane(func(l *lane) bool { return len(l.records) > 0 && before(l.records[0].ID, last) }) {
 		return connector.RecordID{}
 	}
 	return last

@@ -44,15 +44,23 @@ type Status struct {
 }
 
 // Status returns what this node knows about each bridge, sorted by name. It does not wait for the state machine.
-func (b *Bridges) Status() []Status {
-	return container.Map(*b.runners.Load(), (*runner).status)
+func (b *Bridges) Status() []Status { return b.statusFrom(0) }
+
+// statusRequest asks a member for the status of its bridges.
+type statusRequest struct {
+	From uint64 `json:"from,omitzero"` // report Place and Available as if each bridge had reached this index; older releases ignore it
 }
 
-func (r *runner) status() Status {
+func (b *Bridges) statusFrom(index uint64) []Status {
+	return container.Map(*b.runners.Load(), func(r *runner) Status { return r.status(index) })
+}
+
+func (r *runner) status(from uint64) Status {
 	state := r.state()
+	from = max(from, state.Position)
 	s := Status{
-		Name: r.spec.Name, Owned: state.Term != 0, Paused: state.Paused, Place: state.Position, Lost: state.Lost,
-		Available: r.available(state.Position), Bytes: r.bridges.backlog(state), Refusing: r.refusing.Load(), Problem: r.unfit.get(),
+		Name: r.spec.Name, Owned: state.Term != 0, Paused: state.Paused, Place: from, Lost: state.Lost,
+		Available: r.available(from), Bytes: r.bridges.backlog(state), Refusing: r.refusing.Load(), Problem: r.unfit.get(),
 		Sent: r.sent.Load(), Received: r.received.Load(), Retried: r.retried.Load(), Refused: r.refused.Load(), Expired: r.expired.Load(),
 	}
 	if s.Unfit = s.Problem != ""; r.plan != nil {
@@ -136,7 +144,7 @@ func (b *Bridges) List(ctx context.Context) Overview {
 	if len(b.view.Load().All) == 0 {
 		return Overview{Bridges: []Bridge{}, Silent: []rpc.Silent{}}
 	}
-	answers, silent := b.status.All(ctx, &struct{}{})
+	answers, silent := b.status.All(ctx, &statusRequest{})
 	all := container.Map(b.view.Load().All, func(s replica.Bridge) Bridge { return b.combine(&s, answers) })
 	return Overview{Bridges: all, Silent: silent}
 }

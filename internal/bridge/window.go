@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/bridge/connector"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -31,6 +32,7 @@ type window struct {
 	fresh    container.FIFO[*connector.Record] // read, and in no lane or batch yet
 	lanes    map[string]*lane                  // by key; a lane's records are older than those of its key in fresh
 	flight   []*connector.Record               // the batch that is being sent
+	gaps     []history.Range                   // indexes before next that no member has; the position stops at each until it is skipped
 	count    int                               // records in fresh, lanes and flight
 	bytes    int
 	finished uint64
@@ -97,6 +99,22 @@ func (w *window) add(records []*connector.Record, next uint64) {
 	if len(records) > 0 {
 		w.filled.Raise()
 	}
+}
+
+// passGap makes reading continue at the index to, if it has stopped at from.
+func (w *window) passGap(from, to uint64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.next == from && to > from {
+		w.next, w.gaps = to, append(w.gaps, history.Range{First: from, Last: to - 1})
+	}
+}
+
+// firstGap returns the oldest gap that reading has passed, if it begins at or before the index. Otherwise it returns zero.
+func (w *window) firstGap(index uint64) history.Range {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return container.Find(w.gaps, func(g history.Range) bool { return g.First <= index })
 }
 
 // take returns the next batch of at most size records, without those suspected of breaking the connection (suspect.go). Unless the batch is
@@ -202,6 +220,7 @@ func (w *window) skip(to connector.RecordID) {
 		return
 	}
 	w.floor, w.next = to, max(w.next, to.Index)
+	w.gaps = slices.DeleteFunc(w.gaps, func(g history.Range) bool { return g.Last < to.Index })
 	w.beyond.trim(w.next)
 	for ; w.fresh.Len() > 0 && before((*w.fresh.First()).ID, to); w.fresh.Pop() {
 		w.finish(*w.fresh.First())
@@ -239,10 +258,13 @@ func (w *window) oldest() (first *connector.Record) {
 func (w *window) progress() (position, finished uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if r := w.oldest(); r != nil {
-		return r.ID.Index, w.finished
+	if position = w.next; len(w.gaps) > 0 {
+		position = w.gaps[0].First
 	}
-	return w.next, w.finished
+	if r := w.oldest(); r != nil {
+		position = min(position, r.ID.Index)
+	}
+	return position, w.finished
 }
 
 // delayed reports whether some key waits because it has failed.

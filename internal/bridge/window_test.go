@@ -117,3 +117,24 @@ func TestLeaseEndsWithItsTimeOrItsTerm(t *testing.T) {
 		}
 	}
 }
+
+// Neither the bridge's position nor the remote system's moves past a gap before its loss is recorded.
+func TestPositionStopsAtEachGap(t *testing.T) {
+	w := newWindow(1, testRetry, false)
+	w.passGap(1, 1) // some member has the index
+	w.add([]*connector.Record{record(1, "a")}, 2)
+	w.passGap(2, 5)
+	w.add([]*connector.Record{record(5, "b")}, 6)
+	w.passGap(6, 8)
+	w.add([]*connector.Record{record(8, "b")}, 9)
+	w.passGap(3, 20) // reading is no longer there
+	w.complete(time.Now(), make([]error, len(w.take(time.Now(), 3))))
+	for _, want := range []struct{ skip, position, gapLast, commit uint64 }{{1, 2, 0, 0}, {2, 2, 4, 0}, {5, 6, 0, 0}, {6, 6, 7, 0}, {8, 9, 0, 8}} {
+		w.skip(connector.RecordID{Index: want.skip})
+		position, _ := w.progress()
+		gap, commit := w.firstGap(want.skip), w.commitPosition([]connector.Record{*record(8, "b")})
+		if position != want.position || gap.Last != want.gapLast || commit.Index != want.commit {
+			t.Errorf("position %d, gap %v, commit %d; want %+v", position, gap, commit.Index, want)
+		}
+	}
+}

@@ -270,14 +270,16 @@ func TestStreamIsGone(t *testing.T) {
 	s.run("(gone)", "list")
 }
 
-func TestGapInsideTheBacklogIsSkipped(t *testing.T) {
-	t.Parallel()
+// backlogWithGap runs a node whose stopped webhook is due "before" and "after" on each topic. The stream between them is lost.
+func backlogWithGap(t *testing.T, topics ...string) (*site, *sides.WebhookServer) {
 	s, hook := start(t, 1), sides.Webhook(t)
 	hook.Stop()
 	s.apply(hookConfig, hook.Addr, "")
 	var segments []string
 	for _, payload := range []string{"before", "lost", "after"} {
-		s.say("out/a", payload)
+		for _, topic := range topics {
+			s.say(topic, payload)
+		}
 		if code, answer := s.Nodes[0].Request(s.Nodes[0].Token(), http.MethodGet, "/v1/backup", nil); code != http.StatusOK { // for its checkpoint
 			t.Fatalf("%d %s", code, answer)
 		}
@@ -298,6 +300,33 @@ func TestGapInsideTheBacklogIsSkipped(t *testing.T) {
 	}
 	s.Restart(0)
 	s.WaitReady(0)
+	return s, hook
+}
+
+func TestAFailingKeyBeforeAGapSparesOthers(t *testing.T) {
+	t.Parallel()
+	s, hook := backlogWithGap(t, "out/stuck", "out/other")
+	hook.Answer(func(got sides.Got) int {
+		if got.Target == "stuck" && got.Payload == "before" {
+			return http.StatusTooManyRequests
+		}
+		return http.StatusOK
+	})
+	hook.Start()
+	arrives(t, hook, "other", "after")
+	b := s.await("hook", "the key to wait", lags(2))
+	if has(hook, "stuck", "after") || len(b.Skipped) > 0 {
+		t.Errorf("the webhook got %v; skipped: %v", hook.Read(), b.Skipped)
+	}
+	hook.Answer(func(sides.Got) int { return http.StatusOK })
+	arrives(t, hook, "stuck", "before")
+	arrives(t, hook, "stuck", "after")
+	s.await("hook", "the gap to be recorded", func(b *bridge.Bridge) bool { return idle(b) && len(b.Skipped) == 1 && b.Skipped[0].Cause == "gone" })
+}
+
+func TestGapInsideTheBacklogIsSkipped(t *testing.T) {
+	t.Parallel()
+	s, hook := backlogWithGap(t, "out/a")
 	hook.Start()
 	arrives(t, hook, "a", "before")
 	arrives(t, hook, "a", "after")
