@@ -47,6 +47,8 @@ type instance struct {
 	log     *zap.Logger
 	id      *identity.Identity
 	machine platform.Platform
+	running context.Context // ends when the parts that read configuration files stop
+	stopped context.CancelFunc
 
 	users           *users.Store
 	clusterUsers    *replicated.Store
@@ -75,6 +77,7 @@ type instance struct {
 // open opens the data directory and creates the parts. After an error nothing is open.
 func (s *Server) open(id *identity.Identity, machine platform.Platform) (*instance, error) {
 	i := &instance{server: s, options: &s.options, log: s.log, id: id, machine: machine, sources: s.sources}
+	i.running, i.stopped = context.WithCancel(context.Background())
 	i.guard = iplimit.New(iplimit.Config{
 		MaxConnections: i.options.MaxConnectionsPerAddress, BanAfter: i.options.BanAfter, BanTime: i.options.BanTime,
 		Log: i.log.Named("mqtt::guard"),
@@ -173,6 +176,7 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 	group, groupCtx := errgroup.WithContext(context.WithoutCancel(ctx))
 	core, stopCore := context.WithCancel(groupCtx)
 	defer stopCore()
+	context.AfterFunc(core, i.stopped)
 	front, stopFront := context.WithCancel(groupCtx)
 	defer context.AfterFunc(ctx, func() {
 		stopFront()
@@ -217,12 +221,12 @@ func (i *instance) run(ctx context.Context, inside *listener.Handoff) error {
 
 // reload reads the configuration files again.
 func (i *instance) reload() {
-	i.listeners.Reload()
-	i.users.Reload()
-	i.sources.Reload()
-	i.id.Reload()
+	i.listeners.Reload(i.running)
+	i.users.Reload(i.running)
+	i.sources.Reload(i.running)
+	i.id.Reload(i.running)
 	if i.admin != nil {
-		i.tokens.Reload()
+		i.tokens.Reload(i.running)
 	}
 }
 

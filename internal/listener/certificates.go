@@ -101,7 +101,7 @@ func (c *Certificates) Run(ctx context.Context) error {
 }
 
 // Reload makes Run reload the files now.
-func (c *Certificates) Reload() { c.watcher.Reload() }
+func (c *Certificates) Reload(ctx context.Context) { c.watcher.Reload(ctx) }
 
 // poll reports whether a file has changed or disappeared since the last call.
 func (c *Certificates) poll() (changed bool) {

@@ -235,9 +235,9 @@ func (s *Set) Run(ctx context.Context, group *errgroup.Group) {
 }
 
 // Reload reads the certificates again.
-func (s *Set) Reload() {
+func (s *Set) Reload(ctx context.Context) {
 	for _, certificates := range s.allCertificates() {
-		certificates.Reload()
+		certificates.Reload(ctx)
 	}
 }
 

@@ -129,7 +129,7 @@ func TestReload(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	c.Reload()
+	c.Reload(t.Context())
 	kit.Await(t, "the new certificate", func() bool { return c.current.Load() != before })
 }
 

@@ -95,7 +95,7 @@ func (s *Store) Run(ctx context.Context, changed func()) error {
 }
 
 // Reload makes Run reload the files now.
-func (s *Store) Reload() { s.watcher.Reload() }
+func (s *Store) Reload(ctx context.Context) { s.watcher.Reload(ctx) }
 
 // Authenticate checks a user's password and returns the login, or ErrWrong or ErrBusy. A correct secret from NewSecret never waits. Any
 // other check takes some milliseconds, and under load waits in a queue until ctx ends. The answer is delayed for addresses with many

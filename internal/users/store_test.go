@@ -174,8 +174,8 @@ func TestTheLastUserCanBeRemoved(t *testing.T) {
 
 func TestReloadReadsAtOnce(t *testing.T) {
 	running(t, func(t *testing.T, f *fixture) {
-		f.Reload()
-		f.Reload()
+		f.Reload(t.Context())
+		f.Reload(t.Context())
 		synctest.Wait()
 		if got := f.look(0); !strings.HasPrefix(got, "INFO configuration file reloaded\n") {
 			t.Errorf("the log says %q", got)

@@ -92,7 +92,7 @@ func (s *Store) Run(ctx context.Context) {
 }
 
 // Reload makes Run read the file now.
-func (s *Store) Reload() { s.watcher.Reload() }
+func (s *Store) Reload(ctx context.Context) { s.watcher.Reload(ctx) }
 
 // Identify returns the holder of a token, and whether the token is known.
 func (s *Store) Identify(token string) (c Caller, ok bool) {

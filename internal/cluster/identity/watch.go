@@ -42,7 +42,7 @@ func (id *Identity) reloadIfChanged(force bool, log *zap.Logger, move func() err
 }
 
 // Reload makes Watch read the address book now.
-func (id *Identity) Reload() { id.watcher.Reload() }
+func (id *Identity) Reload(ctx context.Context) { id.watcher.Reload(ctx) }
 
 // reload applies the members' addresses from the address book.
 func (id *Identity) reload(move func() error) error {

@@ -49,9 +49,9 @@ func (s *Sources) Run(ctx context.Context, changed func()) error {
 }
 
 // Reload makes Run read the files now.
-func (s *Sources) Reload() {
+func (s *Sources) Reload(ctx context.Context) {
 	if s != nil {
-		s.watcher.Reload()
+		s.watcher.Reload(ctx)
 	}
 }
 

@@ -151,12 +151,12 @@ func TestReloadReadsSecretsAgain(t *testing.T) {
 		s.write("foxmq.toml", fromTokens)
 		s.look()
 		before := s.all()[0]
-		s.Reload()
+		s.Reload(context.Background())
 		if s.look(); s.all()[0] != before {
 			t.Error("a source is another one though nothing has changed")
 		}
 		s.write("secret", strings.Repeat("y", 32))
-		s.Reload()
+		s.Reload(context.Background())
 		if s.look(); s.all()[0] == before {
 			t.Error("a source has its old secret")
 		}

@@ -80,9 +80,9 @@ func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
 	}
 }
 
-// Reload makes Run poll now, with force set, and waits for that. The wait is limited, since a disk may hang, or Run may have ended.
-func (w *Watcher) Reload() {
-	ctx, done := context.WithTimeout(context.Background(), reloadTimeout)
+// Reload makes Run poll now, with force set, and waits for that until ctx ends. The wait is limited, since a disk may hang.
+func (w *Watcher) Reload(ctx context.Context) {
+	ctx, done := context.WithTimeout(ctx, reloadTimeout)
 	defer done()
 	select {
 	case w.reloads <- done:

@@ -68,14 +68,14 @@ func TestWatcher(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan struct{})
 		var looks []bool
-		w.Reload()
-		w.Reload()
+		w.Reload(t.Context())
+		w.Reload(t.Context())
 		go func() {
 			defer close(done)
 			w.Run(ctx, func(force bool) { looks = append(looks, force) })
 		}()
 		time.Sleep(2*PollInterval + PollInterval/2)
-		w.Reload()
+		w.Reload(t.Context())
 		synctest.Wait()
 		cancel()
 		<-done
@@ -101,7 +101,7 @@ func TestReloadWaitsForThePoll(t *testing.T) {
 			t.Helper()
 			takes.Store(int64(poll))
 			start := time.Now()
-			if w.Reload(); time.Since(start) != want || reloads.Load() != done {
+			if w.Reload(t.Context()); time.Since(start) != want || reloads.Load() != done {
 				t.Errorf("Reload returns after %v and %d reloads, want %v and %d", time.Since(start), reloads.Load(), want, done)
 			}
 		}
@@ -117,6 +117,22 @@ func TestReloadWaitsForThePoll(t *testing.T) {
 		synctest.Wait()
 		for i := range int64(20) {
 			reload(time.Second, time.Second, 5+i) // the request between the two runs is not lost
+		}
+	})
+}
+
+func TestReloadEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := NewWatcher()
+		ctx, cancel := context.WithCancel(t.Context())
+		var returned atomic.Int32
+		for range 2 { // one waits for the poll, the other for room for its request
+			go func() { w.Reload(ctx); returned.Add(1) }()
+		}
+		synctest.Wait()
+		cancel()
+		if synctest.Wait(); returned.Load() != 2 {
+			t.Errorf("%d of 2 calls have returned", returned.Load())
 		}
 	})
 }
