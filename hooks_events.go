@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/logging"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Drop reports messages that were dropped.
@@ -83,12 +84,10 @@ func (e *events) addMessage(r *replica.Message, hook func(context.Context, *Mess
 
 func (e *events) add(size int, call func(context.Context)) {
 	if e.bytes.TryAcquire(int64(size)) {
-		select {
-		case e.waiting <- func(ctx context.Context) { e.bytes.Release(int64(size)); call(ctx) }:
+		if pace.TrySend(e.waiting, func(ctx context.Context) { e.bytes.Release(int64(size)); call(ctx) }) {
 			return
-		default:
-			e.bytes.Release(int64(size))
 		}
+		e.bytes.Release(int64(size))
 	}
 	e.log.Error("hooks are too slow; event skipped")
 }

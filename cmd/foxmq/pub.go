@@ -21,6 +21,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const pubLong = `Publish messages to a server. If several servers are given, the command fails over between them.
@@ -94,12 +95,7 @@ func (p *publication) run(ctx context.Context, cmd *cobra.Command, args []string
 	work := func(r *rates) error {
 		done := make(chan error, 1)
 		go func() { done <- p.publish(ctx, cmd, publisher, messages, r) }() // in a goroutine, because Ctrl-C cannot interrupt a read from the terminal
-		select {
-		case err := <-done:
-			return err
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		return cmp.Or(pace.Receive(ctx, done, context.Canceled))
 	}
 	switch {
 	case p.Rate:

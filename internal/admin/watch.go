@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -45,12 +46,10 @@ func (s *Server) watchRoutes() []route {
 
 // watch subscribes, and passes messages on until the request ends or its token is removed or changed.
 func (s *Server) watch(w http.ResponseWriter, r *http.Request, q *watchQuery) error {
-	select {
-	case s.watchers <- struct{}{}:
-		defer func() { <-s.watchers }()
-	default:
+	if !pace.TrySend(s.watchers, struct{}{}) {
 		return fmt.Errorf("%d requests watch messages at this node already: end one, or use foxmq sub", maxWatchers)
 	}
+	defer func() { <-s.watchers }()
 	holder, _ := s.Identify(bearer(r))
 	q.Visible = seesPayloads(r.Context())
 	filter := mqtt.Subscription{Filter: q.Filter, RetainAsPublished: true, RetainHandling: 2}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // ClaimKeepAlive is the usual keep alive of a connection that holds a claim, in seconds. By default the lease is twice the keep alive.
@@ -74,10 +75,7 @@ func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserPro
 	context.AfterFunc(c.Context, stop)
 	err = c.conn.SubscribeTo(waiting, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: c.filter}}, UserProperties: properties})
 	if c.inLine = err == nil; c.inLine {
-		select {
-		case c.Token = <-held:
-		case <-waiting.Done():
-		}
+		c.Token, _ = pace.Receive(waiting, held, nil)
 	}
 	if waiting.Err() != nil || c.Context.Err() != nil {
 		err = cmp.Or(ctx.Err(), context.Cause(c.Context))

@@ -3,6 +3,8 @@ package listener
 import (
 	"context"
 	"net"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Handoff passes connections that the embedding program makes or accepts to the broker that is currently running. While no broker runs, as
@@ -66,12 +68,7 @@ func (i *Handoff) Listen() net.Listener {
 type handoffListener Handoff
 
 func (l *handoffListener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.conns:
-		return conn, nil
-	case <-l.open.Done():
-		return nil, net.ErrClosed
-	}
+	return pace.Receive(l.open, l.conns, net.ErrClosed)
 }
 
 func (l *handoffListener) Close() error {
@@ -79,9 +76,4 @@ func (l *handoffListener) Close() error {
 	return nil
 }
 
-func (*handoffListener) Addr() net.Addr { return handoffAddr{} }
-
-type handoffAddr struct{}
-
-func (handoffAddr) Network() string { return "program" }
-func (handoffAddr) String() string  { return "program" }
+func (*handoffListener) Addr() net.Addr { return &net.UnixAddr{Net: "program", Name: "program"} }

@@ -2,6 +2,7 @@ package listener
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,12 +89,8 @@ func NewProxyListener(inner net.Listener, config ProxyConfig) *ProxyListener {
 
 // Accept implements net.Listener. It returns connections whose header has arrived.
 func (l *ProxyListener) Accept() (net.Conn, error) {
-	select {
-	case a := <-l.accepted:
-		return a.conn, a.err
-	case <-l.open.Done():
-		return nil, net.ErrClosed
-	}
+	a, err := pace.Receive(l.open, l.accepted, net.ErrClosed)
+	return a.conn, cmp.Or(err, a.err)
 }
 
 // Close implements net.Listener.

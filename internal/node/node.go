@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/sha256"
@@ -216,14 +217,7 @@ func (n *Node) work(ctx context.Context, l *loop, a *applier.Applier) error {
 }
 
 // awaitFatal waits for the error that is passed to fail.
-func (n *Node) awaitFatal(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-n.fatal:
-		return err
-	}
-}
+func (n *Node) awaitFatal(ctx context.Context) error { return cmp.Or(pace.Receive(ctx, n.fatal, nil)) }
 
 // fail makes Run return the error.
 func (n *Node) fail(err error) { pace.TrySend(n.fatal, err) }

@@ -121,12 +121,7 @@ func (l *Listener) Run(ctx context.Context) error {
 
 // Accept implements net.Listener. It returns connections after their handshake.
 func (l *Listener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.accepted:
-		return conn, nil
-	case <-l.open.Done():
-		return nil, net.ErrClosed
-	}
+	return pace.Receive(l.open, l.accepted, net.ErrClosed)
 }
 
 // Close implements net.Listener. It ends Run and Accept; accepted connections stay open.

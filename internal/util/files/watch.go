@@ -84,9 +84,6 @@ func (w *Watcher) Run(ctx context.Context, poll func(force bool)) {
 func (w *Watcher) Reload(ctx context.Context) {
 	ctx, done := context.WithTimeout(ctx, reloadTimeout)
 	defer done()
-	select {
-	case w.reloads <- done:
-		<-ctx.Done()
-	case <-ctx.Done(): // the pending request will read the files
-	}
+	pace.Send(ctx, w.reloads, func() { done() }) // if this fails, the files are read for the pending request, or at the next poll
+	<-ctx.Done()
 }

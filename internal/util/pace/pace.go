@@ -116,10 +116,16 @@ func Send[T any](ctx context.Context, c chan<- T, value T) bool {
 
 // Await waits until a channel delivers a value or is closed. It returns false if ctx ends first.
 func Await[T any](ctx context.Context, c <-chan T) bool {
+	_, err := Receive(ctx, c, context.Canceled)
+	return err == nil
+}
+
+// Receive returns the next value of a channel. If ctx ends first, it returns the error given as ended.
+func Receive[T any](ctx context.Context, c <-chan T, ended error) (value T, err error) {
 	select {
-	case <-c:
-		return true
+	case value = <-c:
+		return value, nil
 	case <-ctx.Done():
-		return false
+		return value, ended
 	}
 }
