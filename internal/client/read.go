@@ -130,13 +130,12 @@ func (c *Client) interval() time.Duration {
 
 // keepAlive sends a PINGREQ twice per interval, and ends the connection when nothing has arrived for one and a half intervals.
 func (c *Client) keepAlive(interval time.Duration) {
-	tick := time.NewTicker(interval / 2)
-	defer tick.Stop()
+	ticks := time.Tick(interval / 2)
 	for heard, silent := uint64(0), 0; ; {
 		select {
 		case <-c.done:
 			return
-		case <-tick.C:
+		case <-ticks:
 		}
 		if now := c.liveness.packets.Load(); now != heard || c.liveness.busy.Load() {
 			heard, silent = now, 0

@@ -17,8 +17,7 @@ const (
 
 // Run writes and removes segments until ctx is done.
 func (s *Store) Run(ctx context.Context) {
-	ticker := time.NewTicker(tick)
-	defer ticker.Stop()
+	ticks := time.Tick(tick)
 	for {
 		select {
 		case <-ctx.Done():
@@ -27,7 +26,7 @@ func (s *Store) Run(ctx context.Context) {
 		case done := <-s.syncs:
 			s.flush(true)
 			close(done)
-		case <-ticker.C:
+		case <-ticks:
 			s.onTick()
 			s.flush(false)
 		case <-s.work:

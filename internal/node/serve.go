@@ -134,8 +134,7 @@ func (s *server) awaitCertified(ctx context.Context, round uint64) (*certified, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, servedWithin)
 	defer cancel()
-	ticker := time.NewTicker(tickEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(tickEvery)
 	for {
 		c, err := s.openCertified(round, n.ballots.Enough)
 		if c != nil || err != nil {
@@ -147,7 +146,7 @@ func (s *server) awaitCertified(ctx context.Context, round uint64) (*certified, 
 			return nil, errNothing
 		case <-n.stopped:
 			return nil, ErrStopped
-		case <-ticker.C:
+		case <-ticks:
 		}
 	}
 }

@@ -110,10 +110,9 @@ func ShareLoad(members *rpc.Members, load func() Load) func(context.Context) []L
 
 // Run sends clients away, some each second, until ctx ends.
 func (o *Offloader) Run(ctx context.Context, n Node) {
-	ticker := time.NewTicker(time.Second) // not pace.Next, which would skip every other second while a peer hangs
-	defer ticker.Stop()
+	ticks := time.Tick(time.Second) // not pace.Next, which would skip every other second while a peer hangs
 	wasCrowded := false
-	for pace.Await(ctx, ticker.C) {
+	for pace.Await(ctx, ticks) {
 		own := n.Load()
 		isCrowded := own.Reference != "" && own.use() >= crowded
 		var others []Load

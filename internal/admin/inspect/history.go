@@ -32,10 +32,8 @@ type recentStats struct {
 
 // Run samples this node's statistics every two seconds until ctx ends.
 func (c *Cluster) Run(ctx context.Context) {
-	ticker := time.NewTicker(pointEvery)
-	defer ticker.Stop()
 	c.recent.add(c.read())
-	for pace.Await(ctx, ticker.C) {
+	for ticks := time.Tick(pointEvery); pace.Await(ctx, ticks); {
 		c.recent.add(c.read())
 	}
 }

@@ -202,8 +202,7 @@ func (r *run) expected() (n uint64) {
 // watch returns true when d has passed or done() returns true, and false if the run fails first. It fails the run if no message arrives for
 // Config.Patience.
 func (r *run) watch(ctx context.Context, d time.Duration, done func() bool) bool {
-	ticker := time.NewTicker(lookEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(lookEvery)
 	end := time.After(d)
 	received, moved := r.received(), time.Now()
 	for !done() {
@@ -214,7 +213,7 @@ func (r *run) watch(ctx context.Context, d time.Duration, done func() bool) bool
 			return false
 		case <-end:
 			return true
-		case <-ticker.C:
+		case <-ticks:
 		}
 		if now := r.received(); now != received {
 			received, moved = now, time.Now()

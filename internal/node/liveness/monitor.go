@@ -141,9 +141,8 @@ func New(cfg Config) *Monitor {
 func (m *Monitor) Run(ctx context.Context) {
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	ticker := time.NewTicker(m.pause())
-	defer ticker.Stop()
-	for pace.Await(ctx, ticker.C) {
+	ticks := time.Tick(m.pause())
+	for pace.Await(ctx, ticks) {
 		members := m.cfg.Members.Numbers()
 		own, due := m.due(members)
 		for _, member := range due {

@@ -165,15 +165,14 @@ func (c *Clock) requestWrite() {
 
 // Run checks the clock until ctx is done, and calls the function moved when Time jumps forward. It returns nil.
 func (c *Clock) Run(ctx context.Context, moved func()) error {
-	ticker := time.NewTicker(checkEvery)
-	defer ticker.Stop()
+	ticks := time.Tick(checkEvery)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-c.dirty:
 			c.write()
-		case <-ticker.C:
+		case <-ticks:
 			if c.check() {
 				moved()
 			}
