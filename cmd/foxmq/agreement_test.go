@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/zap/zapcore"
+
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/lone"
 )
@@ -22,7 +24,7 @@ import (
 // against runs a client command against a node, and returns its exit code with all that it prints.
 func against(ctx context.Context, n *lone.Node, command string, args ...string) (code int, printed string) {
 	var b bytes.Buffer
-	out := &sharedWriter{w: &b}
+	out := zapcore.Lock(zapcore.AddSync(&b))
 	code = run(ctx, append([]string{command, "--server", n.Addr}, args...), stdio{strings.NewReader(""), out, out})
 	return code, b.String()
 }

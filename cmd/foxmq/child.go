@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -45,18 +44,6 @@ func childEnvironment(env []string) []string {
 		name, _, _ := strings.Cut(e, "=")
 		return name == "SECRET_KEY" || strings.HasPrefix(name, "FOXMQ_") && name != "FOXMQ_LOG"
 	})
-}
-
-// sharedWriter lets several goroutines write, one at a time.
-type sharedWriter struct {
-	mu sync.Mutex
-	w  io.Writer // guarded by mu
-}
-
-func (s *sharedWriter) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.w.Write(b)
 }
 
 // maxLine limits the line that a prefixer buffers, in bytes. A longer line is split.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"go.uber.org/zap/zapcore"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
@@ -134,7 +135,7 @@ func writeDevBook(dir string, nodes []devNode) error {
 
 // start starts the nodes. The errgroup waits for every node that was started, even if start fails.
 func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, nodes []devNode) error {
-	log := &sharedWriter{w: d.err}
+	log := zapcore.Lock(zapcore.AddSync(d.err))
 	// Settings are passed as variables, since other users can see a command line. If a name repeats, the last value counts.
 	env := append([]string{"FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"}, d.settings...)
 	if !d.verbose && os.Getenv("FOXMQ_LOG") == "" && os.Getenv("RUST_LOG") == "" {

@@ -9,13 +9,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"go.uber.org/zap/zapcore"
 )
 
 // command runs a command line, and returns its output and its error output.
 func command(t *testing.T, args ...string) (out string, code int) {
 	t.Helper()
 	var b bytes.Buffer
-	w := &sharedWriter{w: &b}
+	w := zapcore.Lock(zapcore.AddSync(&b))
 	code = run(t.Context(), args, stdio{strings.NewReader(""), w, w})
 	return b.String(), code
 }
