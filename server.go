@@ -224,9 +224,7 @@ func (s *Server) Reload() {
 func (s *Server) Addr(listener string) net.Addr {
 	i, _, _ := s.instance()
 	switch {
-	case i == nil:
-		return nil
-	case listener == "admin" && i.admin == nil:
+	case i == nil, listener == "admin" && i.admin == nil:
 		return nil
 	case listener == "admin":
 		return i.admin.Addr()

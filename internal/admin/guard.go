@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"go.uber.org/zap"
@@ -42,11 +43,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 
 // isAPI reports whether a path is the API's and not a page's.
 func isAPI(path string) bool {
-	switch path {
-	case "/healthz", "/readyz", "/status", "/metrics", "/v1":
-		return true
-	}
-	return strings.HasPrefix(path, "/v1/")
+	return slices.Contains([]string{"/healthz", "/readyz", "/status", "/metrics", "/v1"}, path) || strings.HasPrefix(path, "/v1/")
 }
 
 // bearer returns the token of a request [RFC 6750, section 2.1], or "".

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Position locates a message in the stream of all messages. It is zero if unknown: a server in another process reports it only with
@@ -83,11 +84,8 @@ func (b *bookmark) setAfter(p *mqtt.Publish) {
 
 // setBefore moves the bookmark back, so that reading resumes with the first of the messages that has a position.
 func (b *bookmark) setBefore(messages []*Received) {
-	for _, r := range messages {
-		if hasPosition(&r.Publish) {
-			*b = bookmark{properties: r.Forward, again: true}
-			return
-		}
+	if r := container.Find(messages, func(r *Received) bool { return hasPosition(&r.Publish) }); r != nil {
+		*b = bookmark{properties: r.Forward, again: true}
 	}
 }
 

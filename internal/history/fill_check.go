@@ -98,12 +98,9 @@ func (o *answers) bestPartial() *segment {
 	for i, g := range o.partial {
 		o.partial[i], _ = g.rebuild(common, unchanged) // cannot fail: check has built g
 	}
-	for _, g := range o.partial {
-		if o.agree(o.partial, func(other *segment) bool { return bytes.Equal(other.data, g.data) }) {
-			return g
-		}
-	}
-	return nil
+	return container.Find(o.partial, func(g *segment) bool {
+		return o.agree(o.partial, func(other *segment) bool { return bytes.Equal(other.data, g.data) })
+	})
 }
 
 // common returns the first index of the gap that all the segments have.

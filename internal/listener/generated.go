@@ -237,14 +237,10 @@ func loadSelfSigned(path string, key *ecdsa.PrivateKey, names []string, log *zap
 // readCertificate returns the DER of the certificate in a file, or nil.
 func readCertificate(path string) []byte {
 	data, err := files.SettingsLimit.ReadBytes(path)
-	if err != nil {
-		return nil
+	if block, _ := pem.Decode(data); err == nil && block != nil && block.Type == "CERTIFICATE" {
+		return block.Bytes
 	}
-	block, _ := pem.Decode(data)
-	if block == nil || block.Type != "CERTIFICATE" {
-		return nil
-	}
-	return block.Bytes
+	return nil
 }
 
 // certificateNames returns the names for a certificate: the server name, the hosts of the listen addresses, and the loopback names.

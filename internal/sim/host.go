@@ -139,10 +139,7 @@ func (h *host) connectAll() {
 // connect tells the driver whether a peer can be reached. A peer that has crashed is never reported as reachable.
 func (h *host) connect(peer int, up bool) {
 	m := &h.w.members[peer]
-	if up && m.puppet == nil && m.hosts[0].crashed {
-		return
-	}
-	if h.connected[peer] == up || !h.up() {
+	if up && m.puppet == nil && m.hosts[0].crashed || h.connected[peer] == up || !h.up() {
 		return
 	}
 	h.connected[peer] = up

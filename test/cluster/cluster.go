@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/tlsutil"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -146,10 +147,7 @@ func (c *Cluster) addr(port int) string {
 
 func (c *Cluster) writeAddressBook(ports []int) {
 	c.t.Helper()
-	args := []string{"address-book", "from-list", "--force", "--output-dir", c.dir}
-	for _, p := range ports {
-		args = append(args, c.addr(p))
-	}
+	args := append([]string{"address-book", "from-list", "--force", "--output-dir", c.dir}, container.Map(ports, c.addr)...)
 	if out, err := exec.Command(c.program(0).path(c.t), args...).CombinedOutput(); err != nil {
 		c.t.Fatalf("foxmq address-book: %v\n%s", err, out)
 	}

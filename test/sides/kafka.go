@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -86,9 +87,6 @@ func (s *KafkaServer) arrive(r *kgo.Record) {
 
 // Put writes records with the key "key".
 func (s *KafkaServer) Put(topic string, payloads ...string) {
-	var records []*kgo.Record
-	for _, payload := range payloads {
-		records = append(records, &kgo.Record{Topic: topic, Key: []byte("key"), Value: []byte(payload)})
-	}
+	records := container.Map(payloads, func(p string) *kgo.Record { return &kgo.Record{Topic: topic, Key: []byte("key"), Value: []byte(p)} })
 	kit.Must(s.t, s.Client.ProduceSync(kit.Context(s.t), records...).FirstErr())
 }

@@ -1,11 +1,14 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // The size of the SVG view box of a chart. The browser stretches it to fit.
@@ -71,12 +74,7 @@ func roundUp(f float64) float64 {
 		return 1
 	}
 	power := math.Pow(10, math.Floor(math.Log10(f)))
-	for _, m := range []float64{1, 1.5, 2, 2.5, 3, 4, 5, 6, 8} {
-		if f <= m*power {
-			return m * power
-		}
-	}
-	return 10 * power
+	return power * cmp.Or(container.Find([]float64{1, 1.5, 2, 2.5, 3, 4, 5, 6, 8}, func(m float64) bool { return f <= m*power }), 10)
 }
 
 func (s *series) draw(top float64, format func(any) string) line {

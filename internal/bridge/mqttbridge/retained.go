@@ -12,6 +12,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -166,12 +167,10 @@ func (r *replay) stored(p *mqtt.Publish) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	copies := 0 // the broker sends one copy for each matching filter that is not shared
-	for _, from := range r.filters {
-		if group, filter, _ := topic.Parse(from.Name); group == "" && topic.Match(filter, p.Topic) {
-			copies++
-		}
-	}
+	copies := container.Count(r.filters, func(from connector.From) bool { // the broker sends one copy for each matching filter that is not shared
+		group, filter, _ := topic.Parse(from.Name)
+		return group == "" && topic.Match(filter, p.Topic)
+	})
 	if copies == 0 {
 		return false
 	}

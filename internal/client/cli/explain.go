@@ -9,10 +9,12 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"slices"
 	"syscall"
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
 
@@ -67,10 +69,7 @@ func remedy(err error) string {
 		return "--cafile takes the certificate to trust; a FoxMQ node writes its own to key_N.crt in its configuration directory"
 	}
 	if name, ok := errors.AsType[x509.HostnameError](err); ok {
-		names := name.Certificate.DNSNames
-		for _, ip := range name.Certificate.IPAddresses {
-			names = append(names, ip.String())
-		}
+		names := slices.Concat(name.Certificate.DNSNames, container.Map(name.Certificate.IPAddresses, net.IP.String))
 		return fmt.Sprintf("connect to a name that the certificate has: %q", names)
 	}
 	switch {

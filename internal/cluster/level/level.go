@@ -64,12 +64,7 @@ func PromisesSuffice(members int, level uint64, now int64, promises []event.Leve
 	if len(missing) > 0 && countExcluding(promises, missing) < quorum {
 		return false
 	}
-	for i := range promises {
-		if !signed(&promises[i]) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(promises, func(p event.LevelPromise) bool { return !signed(&p) })
 }
 
 // countExcluding counts the promises that exclude all of the missing members.

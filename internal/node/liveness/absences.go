@@ -1,6 +1,9 @@
 package liveness
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Absences measures how long members have been unreachable, by this node's clock. It only counts time in which this node checked
 // regularly and had a quorum: a node that hung, or was cut off itself, cannot tell whether its peers were away.
@@ -46,10 +49,8 @@ func (a *Absences) TimedOut(member int, now int64) bool {
 
 // Next returns the time of the next check, or 0 if nobody is absent.
 func (a *Absences) Next() int64 {
-	for _, since := range a.since {
-		if since != 0 {
-			return a.checked + a.Timeout/AbsenceChecks
-		}
+	if slices.ContainsFunc(a.since, func(since int64) bool { return since != 0 }) {
+		return a.checked + a.Timeout/AbsenceChecks
 	}
 	return 0
 }

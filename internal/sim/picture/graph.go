@@ -115,12 +115,8 @@ func (g *graph) within(from, to int64) []*node {
 			low, high = min(low, n.level), max(high, n.level)
 		}
 	}
-	var list []*node
-	for _, n := range g.nodes {
-		inside := n.round >= from && n.round <= to
-		if inside || n.round == consensus.NegInf && n.level >= low && n.level <= high {
-			list = append(list, n)
-		}
-	}
-	return list
+	return slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool {
+		between := n.round == consensus.NegInf && n.level >= low && n.level <= high
+		return !between && (n.round < from || n.round > to)
+	})
 }

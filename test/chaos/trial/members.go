@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -71,10 +72,7 @@ func command(addrs []string, leave []int) []string {
 	if len(addrs) == 0 {
 		args, prefix = []string{"remove"}, ""
 	}
-	for _, i := range leave {
-		args = append(args, prefix+strconv.Itoa(i))
-	}
-	return args
+	return append(args, container.Map(leave, func(i int) string { return prefix + strconv.Itoa(i) })...)
 }
 
 // replace gives a member a new key. If dead is set, it first kills the node and wipes its data. All other members must be running.
