@@ -95,3 +95,34 @@ func TestFarBehindForLongIsLost(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeFarBehindAsksFewPeersAtATime(t *testing.T) {
+	const members, faults = 7, 2
+	c := startCluster(t, members, 2*ms, Limits{})
+	c.cut[0] = true
+	for p := 1; p < members; p++ {
+		c.nodes[p].Disconnected(0)
+		c.nodes[0].Disconnected(p)
+	}
+	step := func() { c.submit(1, 1); c.run(5 * ms) }
+	for c.nodes[1].engine.Pending() < 6*farRounds {
+		step()
+	}
+	var missing, sent uint64
+	for _, v := range c.nodes[1].window.byID {
+		missing += uint64(sizeOf(v.event))
+	}
+	c.connect(0)
+	for steps := 0; c.nodes[0].engine.Pending()+behindRounds < c.nodes[1].engine.Pending(); steps++ {
+		if step(); steps == 1000 {
+			t.Fatal("the node does not catch up")
+		}
+	}
+	for _, peer := range c.nodes[1:] {
+		handed, _ := peer.Handed(0)
+		sent += handed
+	}
+	if sent > (faults+2)*missing {
+		t.Errorf("the peers send %d bytes for %d that are missing", sent, missing)
+	}
+}

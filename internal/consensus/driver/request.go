@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -22,6 +23,8 @@ const (
 	// maxSilence bounds, in ns, the pause in requests to a peer that does not answer; only a long network delay makes the pause longer. Such a
 	// peer may be correct: faulty members may have invented all events that were requested from it.
 	maxSilence = 500e6
+	// farRounds is by how many rounds a node must be behind to limit the number of peers that it asks at a time.
+	farRounds = 64
 )
 
 // want is a missing event that this node has to request.
@@ -136,8 +139,9 @@ func (d *Driver) sendRequests() {
 	if d.time < d.wants.due {
 		return
 	}
-	if free := d.nextRequestTime(0); d.time < free {
-		d.wants.due = free
+	askable := d.askablePeers()
+	if askable <= 0 {
+		d.wants.due = d.nextRequestTime()
 		return
 	}
 	due, late := make([][]event.ID, len(d.peers)), false
@@ -158,7 +162,7 @@ func (d *Driver) sendRequests() {
 				d.wants.due = min(d.wants.due, w.due+maxSilence)
 				return false
 			}
-			if !d.assignRequest(w, due) {
+			if !d.assignRequest(w, due, askable) {
 				late = true
 				return false
 			}
@@ -178,16 +182,25 @@ func (d *Driver) sendRequests() {
 		}
 	}
 	if late {
-		d.wants.due = min(d.wants.due, d.nextRequestTime(d.time+1))
+		d.wants.due = min(d.wants.due, d.nextRequestTime())
 	}
 }
 
-// nextRequestTime returns the earliest time, from the given one on, at which a request to a connected peer is allowed, in the
-// driver's own time.
-func (d *Driver) nextRequestTime(from int64) int64 {
+// askablePeers returns how many peers may get a request now. A node that is far behind gets the same oldest events from every peer, so it
+// asks only f+1 at a time, of which one is correct.
+func (d *Driver) askablePeers() int {
+	most := container.Count(d.peers, func(p peer) bool { return p.connected })
+	if d.peersAhead(farRounds) {
+		most = min(most, d.faults+1)
+	}
+	return most - container.Count(d.peers, func(p peer) bool { return p.connected && d.time < p.nextRequest })
+}
+
+// nextRequestTime returns when the next connected peer that has not answered may be asked again, in the driver's own time.
+func (d *Driver) nextRequestTime() int64 {
 	at := int64(never)
 	for p := range d.peers {
-		if d.peers[p].connected && d.peers[p].nextRequest >= from {
+		if d.peers[p].connected && d.peers[p].nextRequest > d.time {
 			at = min(at, d.peers[p].nextRequest)
 		}
 	}
@@ -209,14 +222,15 @@ func (d *Driver) waitsForReporter(w *want) bool {
 }
 
 // assignRequest adds w to the request for the next peer, in rotation, that may be asked, and reports whether there is such a peer. It
-// avoids the peer that was asked last, unless there is no other.
-func (d *Driver) assignRequest(w *want, due [][]event.ID) bool {
+// avoids the peer that was asked last, unless there is no other. At most askable peers get a request.
+func (d *Driver) assignRequest(w *want, due [][]event.ID, askable int) bool {
+	askable -= container.Count(due, func(ids []event.ID) bool { return len(ids) > 0 })
 	for range d.peers {
 		w.next %= len(d.peers)
 		to := w.next
 		w.next++
-		p := &d.peers[to]
-		if p.connected && d.time >= p.nextRequest && len(due[to]) < event.MaxMessageIDs && (to != w.last || d.onlyPeer(to)) {
+		p, room := &d.peers[to], len(due[to]) < event.MaxMessageIDs && (len(due[to]) > 0 || askable > 0)
+		if p.connected && d.time >= p.nextRequest && room && (to != w.last || d.onlyPeer(to)) {
 			due[to] = append(due[to], w.id)
 			w.last = to
 			w.due = d.time + d.requestTimeout(to, w.asked)
