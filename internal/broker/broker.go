@@ -42,6 +42,7 @@ type Broker struct {
 	throttle   throttle.Throttle // limits the processor time of clients that read the history
 	turns      *fair.Turns       // limits how many readers handle packets at a time
 	departures *netio.Departures // paces the clients that leave
+	releases   *netio.Departures // the departures of clients with claims, which must not wait behind the others
 	arrivals   *netio.Arrivals
 	calls      *hookcall.Watcher
 	proof      claimProof
@@ -68,7 +69,7 @@ func New(config Config) (*Broker, error) {
 		arrivals: netio.NewArrivals(), usersChanged: pace.NewSignal(),
 	}
 	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
-	b.departures = netio.NewDepartures()
+	b.departures, b.releases = netio.NewDepartures(), netio.NewDepartures()
 	b.calls = hookcall.NewWatcher(config.Readers)
 	b.queued.limit, b.queued.large = int64(config.MaxQueuedBytesTotal), map[*replica.Message]*sharedBody{}
 	b.proof.wanted, b.proof.untold = pace.NewSignal(), map[*claim]*client{}

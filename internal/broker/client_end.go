@@ -82,7 +82,11 @@ func (c *client) end(err error) {
 	}
 	if c.served && !c.endIsUrgent(sentDisconnect) && !errors.Is(err, errHook) { // a stuck hook still uses the read buffer
 		c.source.ReleaseEmptyBuffer()
-		c.broker.departures.Wait(c.broker.quit, c.streamKey)
+		if all := c.claiming.Load(); all != nil {
+			c.broker.releases.Wait(c.broker.quit, c.streamKey, int(all.held.Load()))
+		} else {
+			c.broker.departures.Wait(c.broker.quit, c.streamKey, 0)
+		}
 	}
 	c.helpers.Go(func() { c.hangUp(sentDisconnect) })
 	if !c.submitEnd(sendsWill(err)) && c.endMatters {
@@ -95,7 +99,7 @@ func (c *client) end(err error) {
 
 // endIsUrgent reports whether the connection must not wait behind a crowd that leaves, because a lease, a job or a will depends on its end.
 func (c *client) endIsUrgent(sentDisconnect bool) bool {
-	return c.claiming.Load() != nil || c.isWorker.Load() || sentDisconnect && c.endMatters
+	return c.claiming.Load() != nil && !c.claiming.Load().byClient || c.isWorker.Load() || sentDisconnect && c.endMatters
 }
 
 // sendsWill reports whether the will is published after this error: always, except after a normal DISCONNECT or a refused CONNECT.

@@ -26,13 +26,15 @@ type Departures struct {
 func NewDepartures() *Departures { return &Departures{line: fair.NewSemaphore(1, 1)} }
 
 // Wait returns when a client's connection may end. Users and addresses take turns. Once ctx is done, there are no more pauses.
-func (d *Departures) Wait(ctx context.Context, who fair.Key) {
+// Three claims that the client holds count as one more connection.
+func (d *Departures) Wait(ctx context.Context, who fair.Key, claims int) {
 	began := time.Now()
 	_ = d.line.Acquire(context.Background(), fair.Key{User: who.User, Address: who.Address}, 1) // cannot fail with this context
 	defer d.line.Release(1)
-	if d.count++; d.count%departureBatch != 0 || ctx.Err() != nil {
+	if d.count += 1 + claims/3; d.count < departureBatch || ctx.Err() != nil {
 		return
 	}
+	d.count = 0
 	if runtime.Gosched(); time.Since(began) < departureDelay { // the pause must follow the work of this batch
 		waiting := d.line.Waiting()
 		if time.Sleep(departureBatch * departureGap); d.line.Waiting() > waiting+departureBatch/2 {
