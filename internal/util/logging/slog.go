@@ -66,16 +66,7 @@ func (h *toZap) WithGroup(name string) slog.Handler { return &toZap{h.log.With(z
 
 func field(a slog.Attr) zap.Field { return zap.Any(a.Key, a.Value.Resolve().Any()) }
 
+// zapLevel is the inverse of slogLevel. It rounds down, within Trace to error.
 func zapLevel(l slog.Level) zapcore.Level {
-	switch {
-	case l < slog.LevelDebug:
-		return Trace
-	case l < slog.LevelInfo:
-		return zapcore.DebugLevel
-	case l < slog.LevelWarn:
-		return zapcore.InfoLevel
-	case l < slog.LevelError:
-		return zapcore.WarnLevel
-	}
-	return zapcore.ErrorLevel
+	return zapcore.Level(min(max(l, slogLevel(Trace)), slog.LevelError) >> 2)
 }
