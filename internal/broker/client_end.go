@@ -99,7 +99,7 @@ func (c *client) end(err error) {
 
 // endIsUrgent reports whether the connection must not wait behind a crowd that leaves, because a lease, a job or a will depends on its end.
 func (c *client) endIsUrgent(sentDisconnect bool) bool {
-	return c.claiming.Load() != nil && !c.claiming.Load().byClient || c.isWorker.Load() || sentDisconnect && c.endMatters
+	return c.claiming.Load() != nil && !c.closure().ByClient || c.isWorker.Load() || sentDisconnect && c.endMatters
 }
 
 // sendsWill reports whether the will is published after this error: always, except after a normal DISCONNECT or a refused CONNECT.

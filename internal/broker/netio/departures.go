@@ -26,7 +26,7 @@ type Departures struct {
 func NewDepartures() *Departures { return &Departures{line: fair.NewSemaphore(1, 1)} }
 
 // Wait returns when a client's connection may end. Users and addresses take turns. Once ctx is done, there are no more pauses.
-// Three claims that the client holds count as one more connection.
+// Three claims that the client holds count as one more connection, up to a whole batch.
 func (d *Departures) Wait(ctx context.Context, who fair.Key, claims int) {
 	began := time.Now()
 	_ = d.line.Acquire(context.Background(), fair.Key{User: who.User, Address: who.Address}, 1) // cannot fail with this context

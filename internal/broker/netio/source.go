@@ -168,8 +168,8 @@ const (
 	readWork = 512
 )
 
-// established is the fair.Key.User of all connections that have sent a packet after CONNECT. They share the turns equally with the new
-// connections, so neither a crowd that connects nor busy publishers can keep the other group waiting.
+// established is the fair.Key.User of all connections whose first packet after CONNECT has been handled. They share the turns equally with
+// the new connections, so neither a crowd that connects nor busy publishers can keep the other group waiting.
 const established = 1
 
 // yieldTurn ends the reader's turn if it has done TurnWork and other readers wait, and then waits for the next turn.

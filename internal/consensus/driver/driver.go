@@ -322,6 +322,7 @@ func (d *Driver) Disconnected(peer int) {
 	d.peers[peer].connected = false
 	d.peers[peer].empty = false // the peer must report again that it has no events
 	d.peers[peer].out = nil
+	d.wants.due = min(d.wants.due, d.time) // another peer may be asked in its place
 	d.setIntervals()
 }
 

@@ -186,8 +186,8 @@ func (d *Driver) sendRequests() {
 	}
 }
 
-// askablePeers returns how many peers may get a request now. A node that is far behind gets the same oldest events from every peer, so it
-// asks only f+1 at a time, of which one is correct.
+// askablePeers returns how many peers may get a request now; the result may be negative. A node that is far behind gets the same oldest
+// events from every peer, so it asks only f+1 at a time, of which at least one is correct.
 func (d *Driver) askablePeers() int {
 	most := container.Count(d.peers, func(p peer) bool { return p.connected })
 	if d.peersAhead(farRounds) {

@@ -61,7 +61,7 @@ type transaction struct {
 	command []byte
 	token   replica.Token // the submitter's tag, which is returned with the result
 	connect bool
-	end     bool
+	end     bool          // it ends a connection
 	split   bool          // it is sent in pieces
 	piece   uint8         // the number of this piece
 	cost    int32         // the bytes that it has taken from Pool.room

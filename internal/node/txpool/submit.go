@@ -47,7 +47,7 @@ func (p *Pool) submit(from fair.Key, cmd replica.Command, token replica.Token, a
 }
 
 // work returns the extra bytes that a command counts in the queue and the window. Releasing a claim takes as long as a small transaction,
-// and setting a timer several times as long.
+// and setting or cancelling a timer several times as long.
 func work(cmd replica.Command) int32 {
 	if p, ok := cmd.(*replica.Publish); ok && p.Instructions != nil && p.Instructions.Timer != nil {
 		return 3 * transactionOverhead

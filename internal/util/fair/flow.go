@@ -16,7 +16,7 @@ type flow[T any] struct {
 	requests fifo[T] // only clients have requests
 
 	credit   uint64     // head start of a child that was idle: its start time may be this far before the field now
-	now      uint64     // current virtual time: the start time of the child served last; initially equal to credit
+	now      uint64     // current virtual time: the start time of the child served last, or later (see age); initially credit
 	aged     uint64     // the cost that was too small to advance now; see age
 	latest   uint64     // highest finish time of any child
 	spread   uint64     // the earliest start time of the next child that is passed to Queue.Spread
