@@ -26,10 +26,12 @@ func (everythingAllowed) MayJoin(_, _, _, _ string, _ byte) (bool, bool) { retur
 func (everythingAllowed) MayTake(_, _, _, _ string) bool                 { return true }
 func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { return true }
 
-// decide checks a permission of the client, with the same function that `foxmq user may` uses.
-func (c *client) decide(q users.Question) users.Verdict {
+// decide checks a permission of the client, with the same function that `foxmq user may` uses. It changes q, and returns only two fields
+// of the users.Verdict, because copying either struct would slow every publish.
+func (c *client) decide(q *users.Question) (v struct{ May, Partly bool }) {
 	q.User, q.Client, q.Program = c.user, c.id, c.program != nil
-	v := q.Decide(c.standing().rights)
+	verdict := q.Decide(c.standing().rights)
+	v.May, v.Partly = verdict.May, verdict.Partly
 	if v.May && c.broker.config.Sparkplug { // whatever concerns a certificate needs the same right to its birth
 		if q.Topic = topic.Births(q.Topic); q.Topic != "" {
 			v.May = q.Decide(c.standing().rights).May
@@ -47,12 +49,12 @@ func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
 		return false
 	}
 	plain := isReserved(name) && !c.broker.hasQueues()
-	return c.decide(users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
+	return c.decide(&users.Question{Topic: name, QoS: qos, Retain: retain, Empty: empty, Plain: plain}).May
 }
 
 // mayJoin reports whether the client may subscribe to $queue/name/filter. The argument exists is false if the work queue must be created.
 func (c *client) mayJoin(filter string, qos byte, exists bool) bool {
-	return c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, NewQueue: !exists}).May
+	return c.decide(&users.Question{Subscribe: true, Topic: filter, QoS: qos, NewQueue: !exists}).May
 }
 
 // mayGet reports whether the client may be sent a message. The argument queue names the message's work queue, or "".

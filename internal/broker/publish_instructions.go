@@ -195,7 +195,7 @@ func (in *instructed) check(c *client, m *replica.Message, own string) (mqtt.Rea
 // readQoS returns the lowest QoS at which the client may subscribe to a topic, or -1.
 func (c *client) readQoS(name string) int {
 	return slices.IndexFunc([]byte{0, 1, 2}, func(qos byte) bool {
-		return c.decide(users.Question{Subscribe: true, Topic: name, QoS: qos, Plain: !topic.IsNotice(name)}).May
+		return c.decide(&users.Question{Subscribe: true, Topic: name, QoS: qos, Plain: !topic.IsNotice(name)}).May
 	})
 }
 

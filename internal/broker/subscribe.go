@@ -141,7 +141,7 @@ func (q *request) check(p *mqtt.Subscribe, s *mqtt.Subscription) (mqtt.ReasonCod
 // subscription is granted, and only messages on those topics are delivered. Members of a shared subscription must be allowed to read all
 // matching topics, or the group would lose messages.
 func (c *client) maySubscribe(filter string, qos byte) bool {
-	v := c.decide(users.Question{Subscribe: true, Topic: filter, QoS: qos, Plain: true})
+	v := c.decide(&users.Question{Subscribe: true, Topic: filter, QoS: qos, Plain: true})
 	if v.Partly {
 		c.checkDeliveries.Store(true)
 	}

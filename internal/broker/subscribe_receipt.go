@@ -60,7 +60,7 @@ func (c *client) receipt(p *mqtt.Subscribe) (*mqtt.Publish, mqtt.ReasonCode, err
 	if err != nil {
 		return nil, mqtt.TopicFilterInvalid, err
 	}
-	if !c.decide(users.Question{Subscribe: true, Topic: message.Topic, QoS: p.Subscriptions[0].QoS}).May {
+	if !c.decide(&users.Question{Subscribe: true, Topic: message.Topic, QoS: p.Subscriptions[0].QoS}).May {
 		c.broker.counters.DeniedSubscriptions.Add(1)
 		return nil, mqtt.NotAuthorized, errors.New("a rule denies this client the receipt")
 	}
