@@ -10,15 +10,22 @@ const ms = int64(1e6)
 
 // load is a Source of a fixed number of transactions.
 type load struct {
-	waiting     int
+	waiting     int      // transactions that each need an event of their own
+	texts       []string // transactions that share the next event
 	incarnation uint64
 }
 
-func (l *load) Waiting() bool { return l.waiting > 0 }
+func (l *load) Waiting() bool { return l.waiting > 0 || len(l.texts) > 0 }
 
 func (l *load) Fill(dst []byte, incarnation uint64, _ int) []byte {
-	l.waiting--
 	l.incarnation = incarnation
+	for _, text := range l.texts {
+		dst = event.AppendTransaction(dst, []byte(text))
+	}
+	if l.texts = nil; l.waiting == 0 {
+		return dst
+	}
+	l.waiting--
 	return event.AppendTransaction(dst, []byte("x"))
 }
 
