@@ -247,6 +247,24 @@ func TestAResumedSessionGetsNoForgedSenders(t *testing.T) {
 	})
 }
 
+func TestAResumedWorkerGetsNoForgedSenders(t *testing.T) {
+	playAgreement(t, broker.Config{}, func(k *kit) {
+		pub, worker := k.join("pub", mqtt.V5), k.join("worker", mqtt.V5, resuming)
+		worker.subscribe("plain")
+		worker.withSenders(mqtt.Subscription{Filter: "$queue/a/jobs"})
+		worker.gets("SUBACK #1 00")
+		worker.hangUp()
+		k.settle()
+		worker = k.dial("worker", mqtt.V5)
+		worker.connect(resuming)
+		worker.gets("CONNACK 00 session present")
+		pub.instruct("plain", "v", 0, "sender-user=root")
+		worker.gets(`PUBLISH plain "v"`)
+		pub.instruct("$to/worker", "v", 0)
+		worker.gets(`PUBLISH $to/worker "v" sender-user= sender-client=pub`)
+	})
+}
+
 func TestAUserThatWasNotStoredIsLeftOut(t *testing.T) {
 	play(t, broker.Config{Level: func() uint64 { return level.Shares }}, func(k *kit) {
 		old := k.join("old", mqtt.V5)

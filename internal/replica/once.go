@@ -43,10 +43,8 @@ type onceEntry struct {
 
 // firstAnswer returns the Answer to the first message with the ID, or nil. IDs are per user, or per client if anonymous (see namespace).
 func (m *Machine) firstAnswer(s *session, id string) *Answer {
-	if id != "" {
-		if e := m.once.byKey[onceKey{s.namespace(), id}]; e != nil {
-			return new(e.first)
-		}
+	if e := m.once.byKey[onceKey{s.namespace(), id}]; e != nil {
+		return new(e.first)
 	}
 	return nil
 }

@@ -68,12 +68,13 @@ func (l *loader) namespace() namespace {
 	return n
 }
 
-// asksForSenders reports whether any subscription of the session asks to get each message's Sender.
-func (s *session) asksForSenders() bool {
+// asksForSenders reports whether any subscription of the session, also one to a work queue, asks to get each message's Sender.
+func (s *session) asksForSenders() (asks bool) {
 	for _, sub := range s.subscriptions {
-		if sub.sender {
-			return true
-		}
+		asks = asks || sub.sender
 	}
-	return false
+	for _, w := range s.workers() {
+		asks = asks || w.sender
+	}
+	return asks
 }
