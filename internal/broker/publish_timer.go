@@ -98,8 +98,7 @@ func (in *instructed) completeTimer(c *client, sent string) error {
 		return errFirstDelayed
 	case t.Cancel && in.delayedBy != "":
 		return errCancelDelay
-	case t.Cancel:
-	case in.delayedBy == "":
+	case !t.Cancel && in.delayedBy == "":
 		return errNoDelay
 	default:
 		t.Address = c.address

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
@@ -170,7 +171,8 @@ func (end *replayEnd) reached(d *dispatcher, c *client, m *replica.Machine) {
 	// The markers wait for all earlier PUBRELs, because many libraries hand a message at QoS 2 to the application only then.
 	c.outbox.push(new(session.Fence(outgoing{extras: &entryExtras{}}, entryOverhead)))
 	for _, s := range end.snapshots {
-		if _, local := c.routes.subscriptions[s.filter]; local || m.Subscribed(c.id, s.filter) || topic.IsNotice(s.filter) {
+		name, isClaim := strings.CutPrefix(s.filter, topic.ClaimPrefix)
+		if _, local := c.routes.subscriptions[s.filter]; local || m.Subscribed(c.id, s.filter) || isClaim && c.claims()[name] != nil {
 			d.tell(c, s.marker(position{index: m.Index(), time: m.Time()}))
 		}
 	}

@@ -146,6 +146,25 @@ func TestASnapshotThatLacksAMessageHasNoMarker(t *testing.T) {
 	})
 }
 
+// The reader unsubscribes while its snapshots wait behind a message, so it gets none of their values.
+func TestAnUnsubscribedSnapshotHasNoMarker(t *testing.T) {
+	inBothSessions(t, broker.Config{}, func(c *mqtt.Connect) { c.ReceiveMaximum, c.KeepAlive = 1, 3000 }, func(_ *kit, pub, reader *peer) {
+		reader.ask(1, mqtt.Subscription{Filter: "t", QoS: 1})
+		reader.gets("SUBACK #1 01")
+		pub.retain("a", "1")
+		pub.publish("t", "sent", 1, 1)
+		pub.publish("t", "queued", 1, 2)
+		reader.gets(`PUBLISH t "sent" q1 #1`)
+		filters := []string{"a", "$foxmq/presence/#", "$foxmq/claim/x"}
+		reader.snapshot(0, append(filters, "$foxmq/claim/y")...)
+		reader.gets("SUBACK #1 00 00 00 00")
+		reader.send(&mqtt.Unsubscribe{PacketID: 2, Filters: filters})
+		reader.gets("UNSUBACK #2 00 00 00")
+		reader.puback(1)
+		reader.getsUntimed(`PUBLISH t "queued" q1 #2`, "PUBLISH $foxmq/claim/y …", `PUBLISH $foxmq/snapshot "{\"filter\":\"$foxmq/claim/y\"…`)
+	})
+}
+
 func TestARequestBehindASnapshotCountsItsWholePacket(t *testing.T) {
 	long := strings.Repeat("#", 40_000)
 	for _, request := range []mqtt.Packet{
