@@ -597,6 +597,26 @@ func TestAStoredMessageDoesNotKeepItsConditionsInMemory(t *testing.T) {
 	}
 }
 
+// Only a faulty member names a sender in a Publish. The state machine replaces it, so no limit counts it.
+func TestAStoredMessageDoesNotKeepAFalseSenderInMemory(t *testing.T) {
+	const messages = 100
+	m := newBencher()
+	m.Raise(level.Shares)
+	m.do(&replica.Connect{Connection: 1, ClientID: "c"})
+	name := strings.Repeat("x", replica.MaxUser)
+	before := int64(heap())
+	for i := range messages {
+		p := &replica.Publish{Connection: 1, Message: *letter(fmt.Sprint(i), 1, true)}
+		p.Message.Sender = &replica.Sender{User: name, ClientID: name}
+		for number := range 2 {
+			m.do(new(replica.PieceOf(p.Append(nil), number)))
+		}
+	}
+	if grown := int64(heap()) - before; m.Counts().Retained != messages || grown > messages*replica.PieceSize/4 {
+		t.Errorf("%d retained messages take %d bytes", m.Counts().Retained, grown)
+	}
+}
+
 func TestASessionShrinksWhenItUnsubscribes(t *testing.T) {
 	const sessions, filters = 50, 2000
 	m := newBencher()

@@ -72,8 +72,8 @@ func (p *Piece) apply(m *Machine, res *Result) Outcome {
 	if !ok || d.Err != nil {
 		return Invalid
 	}
-	if publish.Message.size() < p.Total/2 { // it would keep the whole command in memory, but count only as much as its own size
-		publish.Message.Detach()
+	if msg := &publish.Message; len(msg.Properties)+len(msg.Payload) < p.Total/2 { // they would keep the whole command in memory, uncounted
+		msg.Detach()
 	}
 	return m.execute(publish, res)
 }
