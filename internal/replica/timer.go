@@ -118,7 +118,7 @@ func (m *Machine) HasTimer(conn Conn, name, topic string) bool {
 
 // followTimer sets or cancels a timer for a session's message, or refuses without any effect. A full work queue that refuses publishers
 // also refuses a new timer, with two exceptions. A will's timer is accepted, because its client cannot be sent an error. A timer that
-// replaces another is accepted, because the old one would otherwise fire although the client has postponed it.
+// replaces another on the same topic is accepted, because the old one would otherwise fire although the client has postponed it.
 func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, TimerChange) {
 	all, space := &m.timers, s.namespace()
 	old := all.byName[timerKey{space, in.Name}]
@@ -127,7 +127,7 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 		return Applied, TimerCancelled
 	case in.Cancel:
 		return Applied, TimerAbsent
-	case old == nil && s.connected && !msg.Direct && m.work.refusing.Len() > 0 && m.refuses(msg):
+	case (old == nil || old.message.Topic != msg.Topic) && s.connected && !msg.Direct && m.work.refusing.Len() > 0 && m.refuses(msg):
 		return Refused, 0
 	}
 	t := &delayed{id: all.lastID + 1, name: in.Name, at: m.running.now + int64(in.Delay), node: s.conn.Node, address: in.Address, message: msg.Keep()}
@@ -138,7 +138,7 @@ func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, Tim
 	if old != nil {
 		m.removeTimer(old)
 	} else if len(all.byID) == 0 {
-		all.heldUntil = 0 // the running clock can stop while no timer waits, so the hold after an old stall may not have run out
+		all.heldUntil, all.busyUntil = 0, 0 // the running clock can stop while no timer waits, so these may not have passed yet
 	}
 	m.addTimer(space, t)
 	all.lastID, all.busyUntil = t.id, max(0, all.busyUntil-timerCost)

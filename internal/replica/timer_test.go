@@ -157,6 +157,20 @@ func TestAnOldStallHoldsNoNewTimer(t *testing.T) {
 	x.hasFired("new")
 }
 
+func TestAnOldTimersCostHoldsNoNewTimer(t *testing.T) {
+	x := newTimed(t, replica.DefaultLimits)
+	x.every = 100
+	large := later(1, "old", replica.Timer{})
+	large.Message.Payload = make([]byte, 12<<20)
+	x.idle(time.Second)
+	x.do(large)
+	x.idle(time.Hour)
+	x.hasFired("old")
+	x.do(later(2, "new", replica.Timer{}))
+	x.idle(2 * time.Millisecond)
+	x.hasFired("new")
+}
+
 func TestASlowClusterStillFiresTimers(t *testing.T) {
 	x := newTimed(t, replica.DefaultLimits)
 	x.do(later(1, "t", replica.Timer{Delay: time.Second}))

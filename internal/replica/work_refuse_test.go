@@ -3,6 +3,7 @@ package replica_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -52,6 +53,18 @@ func TestARefusingQueueTakesAWillBeyondItsLimit(t *testing.T) {
 	r.apply(0, sized("t", 1))
 	if res := r.apply(0, &replica.End{Connection: 1, PublishWill: true}); len(res.Drops) > 0 || r.Counts().WorkMessages != 2 {
 		t.Errorf("dropped %v, and %d messages wait", res.Drops, r.Counts().WorkMessages)
+	}
+}
+
+func TestARefusingQueueLetsATimerBeReplacedOnlyOnItsTopic(t *testing.T) {
+	r := refusing(t, replica.DefaultLimits, replica.QueueSettings{Messages: 1})
+	r.apply(0, later(1, "t", replica.Timer{Name: "same", Delay: time.Hour}))
+	r.apply(0, later(1, "u", replica.Timer{Name: "other", Delay: time.Hour}))
+	r.apply(0, sized("t", 1))
+	for name, want := range map[string]replica.Outcome{"same": replica.Applied, "other": replica.Refused, "new": replica.Refused} {
+		if got := r.apply(0, later(1, "t", replica.Timer{Name: name, Delay: time.Minute})).Outcome; got != want {
+			t.Errorf("the timer %q has the outcome %v, want %v", name, got, want)
+		}
 	}
 }
 
