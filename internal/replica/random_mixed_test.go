@@ -55,7 +55,7 @@ func (x *mixture) connect(id string) replica.Command {
 	}
 	c.Bound = x.m.Level() >= level.Shares && x.oneIn(8)
 	if c.Will != nil {
-		c.WillInstructions = x.timer()
+		c.WillInstructions = x.instructions("")
 	}
 	return c
 }
@@ -91,11 +91,17 @@ func (x *mixture) ack(c *mixedClient) replica.Command {
 func (x *mixture) command(id string, c *mixedClient) replica.Command {
 	conn := c.conn.Number
 	reading, version := x.m.Reading(id)
-	switch n := x.IntN(30); {
+	switch n := x.IntN(33); {
+	case n >= 30 && x.m.Level() >= level.Shares:
+		return x.claim(conn)
 	case n < 1:
-		return &replica.End{
+		e := &replica.End{
 			Connection: conn, PublishWill: true, HasUnsent: true, Unsent: oneOf(x, append(c.numbers, 0)...), Failed: x.risen() && x.oneIn(2),
 		}
+		if x.m.Level() >= level.Shares && x.oneIn(2) {
+			e.Closure = &replica.Closure{ByClient: x.oneIn(2), Silence: time.Second}
+		}
+		return e
 	case n < 2:
 		dismiss := &replica.Disconnect{ClientID: id, EndSession: x.m.Level() >= level.Shares && x.oneIn(2)}
 		return oneOf[replica.Command](x, dismiss, &replica.RemoveQueue{Name: oneOf(x, "a", "a.dead")})
@@ -116,16 +122,31 @@ func (x *mixture) command(id string, c *mixedClient) replica.Command {
 	case n < 19 && len(c.numbers) > 0:
 		return x.ack(c)
 	}
-	return &replica.Publish{Connection: conn, Message: *x.message(), Instructions: x.timer()}
+	return &replica.Publish{Connection: conn, Message: *x.message(), Instructions: x.instructions(oneOf(x, "", "", "1", "2"))}
 }
 
-// timer now and then returns the instructions to set or cancel a timer.
-func (x *mixture) timer() *replica.Instructions {
-	if x.m.Level() < level.Shares || !x.oneIn(4) {
+// instructions now and then returns instructions with the given ID, and perhaps a timer and a condition.
+func (x *mixture) instructions(once string) *replica.Instructions {
+	if x.m.Level() < level.Shares || !x.oneIn(3) {
 		return nil
 	}
 	t := replica.Timer{Name: oneOf(x, "", "n"), Delay: oneOf(x, 0, time.Second, time.Hour)}
-	return &replica.Instructions{Timer: oneOf(x, &t, &t, &t, &replica.Timer{Name: "n", Cancel: true})}
+	in := &replica.Instructions{Once: once, Timer: oneOf(x, nil, &t, &t, &t, &replica.Timer{Name: "n", Cancel: true})}
+	if x.oneIn(3) {
+		claim, _ := x.m.ViewClaim("a")
+		in.If = []replica.Condition{oneOf(x,
+			replica.Condition{Kind: replica.IfAbsent}, replica.Condition{Kind: replica.IfMine},
+			replica.Condition{Kind: replica.IfClaim, Topic: "a", Token: claim.Token})}
+	}
+	return in
+}
+
+func (x *mixture) claim(conn uint64) replica.Command {
+	name := oneOf(x, "a", "b")
+	if x.oneIn(3) {
+		return &replica.Unsubscribe{Connection: conn, Filters: []string{topic.ClaimPrefix + name}}
+	}
+	return claimOf(conn, replica.Lease{Length: oneOf(x, time.Millisecond, 3*time.Second), Fixed: x.oneIn(2)}, name)
 }
 
 func (x *mixture) step() {
