@@ -108,7 +108,7 @@ func (q *queue) push(o *outgoing) (dropped int) {
 }
 
 // take moves messages from the front of the queue to dst: the first, and more while their total size is at most limit bytes.
-// If some are left, q.ready is signalled again. The caller must call take until it returns no message.
+// The caller must call take until it returns no message.
 func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -116,7 +116,6 @@ func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	for total := 0; q.items.Len() > 0; {
 		o := *q.items.First()
 		if total += o.size; total > limit && len(dst) > 0 {
-			q.ready.Raise()
 			return dst
 		}
 		dst = append(dst, o)

@@ -261,13 +261,8 @@ func (l *loop) install(i *installation) error {
 
 // mute reports whether this node must not send gossip, because the peers' answers would delay the transfer of a checkpoint or log.
 func (l *loop) mute() bool {
-	switch l.driver.State() {
-	case driver.Active:
-		return false
-	case driver.Lost:
-		return l.node.fetcher.fetching.Load() || l.node.fetcher.readingLog.Load()
-	}
-	return l.node.fetcher.readingLog.Load()
+	state, f := l.driver.State(), &l.node.fetcher
+	return f.readingLog.Load() && state != driver.Active || f.fetching.Load() && state == driver.Lost
 }
 
 // resyncAfterMute tells the driver that messages to all connected peers were lost, once the node may send gossip again (see mute).

@@ -91,8 +91,7 @@ func (l *loop) publishDiskError(err error) {
 	case err != nil && !l.stuck:
 		l.node.cfg.Logger.Error("cannot write log; not participating in consensus",
 			zap.Error(err))
-		reason := err.Error()
-		l.node.diskErr.Store(&reason)
+		l.node.diskErr.Store(new(err.Error()))
 		l.node.proof.revoke()
 	case err == nil && l.stuck:
 		l.node.cfg.Logger.Info("log can be written again")

@@ -189,7 +189,7 @@ func (d *Driver) sendRequests() {
 // askablePeers returns how many peers may get a request now; the result may be negative. A node that is far behind gets the same oldest
 // events from every peer, so it asks only f+1 at a time, of which at least one is correct.
 func (d *Driver) askablePeers() int {
-	most := container.Count(d.peers, func(p peer) bool { return p.connected })
+	most := d.connectedPeers()
 	if d.peersAhead(farRounds) {
 		most = min(most, d.faults+1)
 	}
@@ -230,7 +230,7 @@ func (d *Driver) assignRequest(w *want, due [][]event.ID, askable int) bool {
 		to := w.next
 		w.next++
 		p, room := &d.peers[to], len(due[to]) < event.MaxMessageIDs && (len(due[to]) > 0 || askable > 0)
-		if p.connected && d.time >= p.nextRequest && room && (to != w.last || d.onlyPeer(to)) {
+		if p.connected && d.time >= p.nextRequest && room && (to != w.last || d.connectedPeers() == 1) {
 			due[to] = append(due[to], w.id)
 			w.last = to
 			w.due = d.time + d.requestTimeout(to, w.asked)
@@ -241,14 +241,8 @@ func (d *Driver) assignRequest(w *want, due [][]event.ID, askable int) bool {
 	return false
 }
 
-// onlyPeer reports whether no other peer is connected.
-func (d *Driver) onlyPeer(peer int) bool {
-	for p := range d.peers {
-		if p != peer && d.peers[p].connected {
-			return false
-		}
-	}
-	return true
+func (d *Driver) connectedPeers() int {
+	return container.Count(d.peers, func(p peer) bool { return p.connected })
 }
 
 // requestRest immediately requests the events that the peer was asked for but has not sent, because its answer exceeded the size of a

@@ -201,14 +201,10 @@ func (w *window) confirmAll() {
 
 // forked counts the creators with more than one branch that is not ancient.
 func (w *window) forked() int {
-	n := 0
-	for c := range w.tips {
-		if w.branches(c) > 1 {
-			n++
-		}
-	}
-	return n
+	return container.Count(w.tips, func(tips []*vertex) bool { return container.Count(tips, notAncient) > 1 })
 }
+
+func notAncient(v *vertex) bool { return !v.ancient }
 
 // addTip makes v a tip (the last event of a branch). v replaces its self-parent, and an event kept only as the last, unless that is later.
 func (w *window) addTip(v *vertex) {
@@ -238,7 +234,7 @@ const manyTips = 8
 
 // branches counts the creator's branches whose tip is not ancient.
 func (w *window) branches(creator int) int {
-	return container.Count(w.tips[creator], func(t *vertex) bool { return !t.ancient })
+	return container.Count(w.tips[creator], notAncient)
 }
 
 // highest returns the creator's tip with the highest sequence number, or nil if there is none.
