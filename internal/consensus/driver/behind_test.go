@@ -126,3 +126,28 @@ func TestANodeFarBehindAsksFewPeersAtATime(t *testing.T) {
 		t.Errorf("the peers send %d bytes for %d that are missing", sent, missing)
 	}
 }
+
+// A node that is more than half as fast as the cluster always lacks fewer rounds than it has decided, although it never catches up.
+func TestANodeThatDoesNotGainIsLost(t *testing.T) {
+	c := startCluster(t, 4, 5*ms, Limits{})
+	n := c.nodes[0]
+	c.submit(1, 1)
+	c.run(1e9)
+	n.ahead[1], n.ahead[2] = 100*lostRounds, 100*lostRounds
+	n.behindFrom -= 10 * lostRounds // it has decided that many rounds
+	for _, want := range []State{Behind, Lost} {
+		for range 40 {
+			c.submit(1, 1)
+			c.run(1e9)
+		}
+		for peer := 1; peer <= 2; peer++ {
+			n.peers[peer].reached = n.engine.Pending() + lostRounds
+		}
+		if got := n.State(); got != want || n.time >= n.decidedAt+lostTimeout {
+			t.Errorf("state %d, want %d; it decided a round %d ns ago", got, want, n.time-n.decidedAt)
+		}
+	}
+	if n.peers[2].reached--; n.State() != Behind {
+		t.Errorf("state %d although only one peer is far ahead", n.State())
+	}
+}

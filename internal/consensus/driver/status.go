@@ -38,7 +38,7 @@ const (
 )
 
 // A node that has been behind for lostTimeout ns is Lost if it has decided no round in that time, or gains too slowly.
-const lostTimeout, lostRounds = 10e9, 1024
+const lostTimeout, lostRounds, longestCatchUp = 10e9, 1024, 60e9
 
 // PeerStatus is the driver's knowledge of a peer.
 type PeerStatus struct {
@@ -126,9 +126,10 @@ func (d *Driver) peersAhead(rounds uint64) bool {
 }
 
 // gainsTooSlowly reports whether the node lacks at least lostRounds rounds, and more than it has decided since it fell behind. On a busy
-// cluster gossip may then take minutes, and a peer's checkpoint is worth the restart that it costs.
+// cluster gossip may then take minutes, and a peer's checkpoint is worth the restart that it costs. After longestCatchUp ns the decided
+// rounds no longer count: a node that is nearly as fast as the cluster decides many, although the gap does not shrink.
 func (d *Driver) gainsTooSlowly() bool {
-	return d.peersAhead(max(lostRounds, d.engine.Pending()-d.behindFrom))
+	return d.peersAhead(lostRounds) && (d.time >= d.behindAt+longestCatchUp || d.peersAhead(d.engine.Pending()-d.behindFrom))
 }
 
 // updateBehind records since when the node is behind, and whether it has been behind for a while without deciding a round.
