@@ -21,6 +21,9 @@ const (
 	batchSize = 32 << 10
 	// directSize limits the frames that Send writes itself. Larger ones are queued, since encoding them would delay the caller.
 	directSize = 2 << 10
+	// directTotal limits the bytes that Send writes itself in a row. QUIC buffers them up to a window that the peer chooses, whereas
+	// the next queued message waits until that buffer is empty.
+	directTotal = 1 << 20
 )
 
 // ending is how a link ended. peer.dial chooses its next pause by it.

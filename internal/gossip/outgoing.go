@@ -79,10 +79,11 @@ type queue struct {
 	// direct, if not nil, writes a message without waiting, or returns false. That saves waking the sending goroutine.
 	direct func(*outgoing) bool
 
-	mu    sync.Mutex
-	items container.FIFO[*outgoing] // guarded by mu
-	bytes int                       // total size of the items; guarded by mu
-	taken bool                      // the sending goroutine is writing messages that it has taken; guarded by mu
+	mu      sync.Mutex
+	items   container.FIFO[*outgoing] // guarded by mu
+	bytes   int                       // total size of the items; guarded by mu
+	taken   bool                      // the sending goroutine is writing messages that it has taken; guarded by mu
+	written int                       // bytes that direct has written since the last take; guarded by mu
 }
 
 func newQueue(maxMessages, maxBytes int) *queue {
@@ -94,7 +95,8 @@ func newQueue(maxMessages, maxBytes int) *queue {
 func (q *queue) push(o *outgoing) (dropped int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.direct != nil && !q.taken && q.items.Len() == 0 && q.direct(o) {
+	if q.direct != nil && !q.taken && q.items.Len() == 0 && q.written < directTotal && q.direct(o) {
+		q.written += o.size
 		return 0
 	}
 	if waiting := q.items.Len(); waiting == q.maxMessages || q.bytes+o.size > q.maxBytes {
@@ -112,7 +114,7 @@ func (q *queue) push(o *outgoing) (dropped int) {
 func (q *queue) take(dst []*outgoing, limit int) []*outgoing {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.taken = q.items.Len() > 0
+	q.taken, q.written = q.items.Len() > 0, 0
 	for total := 0; q.items.Len() > 0; {
 		o := *q.items.First()
 		if total += o.size; total > limit && len(dst) > 0 {

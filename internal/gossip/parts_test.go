@@ -222,3 +222,16 @@ func TestDirectWritesOvertakeNothing(t *testing.T) {
 		t.Error("a message was queued although the sender is idle")
 	}
 }
+
+func TestDirectWritesResumeAfterAQueuedOne(t *testing.T) {
+	q, written := newQueue(100, 2*directTotal), 0
+	q.direct = func(*outgoing) bool { written++; return true }
+	for pass := 1; pass <= 2; pass++ {
+		q.push(&outgoing{size: directTotal})
+		q.push(&outgoing{size: 1})
+		if queued := q.take(nil, 10); written != pass || len(queued) != 1 {
+			t.Fatalf("pass %d: %d written directly, %d queued", pass, written, len(queued))
+		}
+		q.take(nil, 10)
+	}
+}
