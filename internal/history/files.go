@@ -110,7 +110,7 @@ func (s *Store) read(g *segment) error {
 // find returns the segment that contains an index. The caller holds mu.
 func (s *Store) find(index uint64) (*segment, error) {
 	switch i := s.search(index); {
-	case !s.resumed || index > s.Last():
+	case (!s.resumed || index > s.Last()) && !s.leaving.Load():
 		return nil, ErrNotYet
 	case i == len(s.segments):
 		return nil, &GapError{index, s.Last() + 1}

@@ -107,6 +107,9 @@ func (s *Store) Fetching(from uint64) bool {
 	return false
 }
 
+// HandOver makes the segments on disk available without Resume. They may be of another stream, but members verify what they fetch.
+func (s *Store) HandOver() { s.leaving.Store(true) }
+
 // TakeOver records that a removed member waits to hand its history over, and reports whether this node has all that it can get.
 func (s *Store) TakeOver(leaver int) (done bool) {
 	s.mu.Lock()

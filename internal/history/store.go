@@ -70,6 +70,7 @@ type Store struct {
 	held  atomic.Uint64      // the result of Config.Held after the last applied transaction
 
 	erasures atomic.Bool // true if the map erased is not empty
+	leaving  atomic.Bool // HandOver was called
 
 	exported atomic.Uint64 // the first index of the backlog that an Export needs; 0: none
 

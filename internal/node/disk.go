@@ -55,6 +55,8 @@ type History interface {
 	Sync(ctx context.Context)
 	// LastErasure returns the index of the latest transaction that erased a message, or 0.
 	LastErasure() uint64
+	// HandOver is called instead of Resume on a removed member that lacks the state. It may have history that no member has.
+	HandOver()
 	// TakeOver is called while a removed member (see Node.Leavers) waits to stop. It reports whether that member's history is no longer needed.
 	TakeOver(leaver int) (done bool)
 }
@@ -65,4 +67,5 @@ func (noHistory) Resume(*replica.Machine)                  {}
 func (noHistory) Append(*replica.Machine, *replica.Result) {}
 func (noHistory) Sync(context.Context)                     {}
 func (noHistory) LastErasure() uint64                      { return 0 }
+func (noHistory) HandOver()                                {}
 func (noHistory) TakeOver(int) bool                        { return true }

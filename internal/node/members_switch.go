@@ -118,10 +118,10 @@ func (s *switcher) due() error {
 	return errSwitch
 }
 
-// checkRemoved returns membership.ErrRemoved if this node has been removed, and the new members no longer need its state.
+// checkRemoved returns membership.ErrRemoved if this node has been removed, and the new members no longer need its state or history.
 func (s *switcher) checkRemoved() error {
 	n := s.node
-	if n.left && (n.lacksState() || len(n.links.known()) > 0 || len(n.peers)-len(n.links.notSwitched()) >= n.quorum) {
+	if n.left && (n.recovered.Empty || len(n.links.known()) > 0 || len(n.peers)-len(n.links.notSwitched()) >= n.quorum) {
 		return fmt.Errorf("%w: list %d does not have its key", membership.ErrRemoved, n.list.Number)
 	}
 	return nil

@@ -36,6 +36,9 @@ func (n *Node) restore(ctx context.Context, l *loop, a *applier.Applier) error {
 	r := n.recovered
 	n.levels.noteRequired(r.Level)
 	if n.lacksState() {
+		if n.left {
+			n.cfg.History.HandOver()
+		}
 		return nil
 	}
 	if err := n.logDamage(&r); err != nil {

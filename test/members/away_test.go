@@ -7,12 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/test/cluster"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -132,4 +134,47 @@ func TestCopiesOfTwoLists(t *testing.T) {
 		c.Restart(i)
 	}
 	expectList(t, c, 2, "newest", stay...)
+}
+
+// A member that is removed while it is down never gets the state of the next list. It may still have the only copy of some history.
+func TestRemovedSleeperHandsOverItsHistory(t *testing.T) {
+	t.Parallel()
+	c := start(t, cluster.Config{Nodes: 4, Flags: []string{"--keep-stream", "16MiB"}})
+	stay, payload := []int{0, 1, 2}, strings.Repeat("only copy ", 1<<10)
+	files := func(node int) []string { // those with the payload
+		all, err := filepath.Glob(filepath.Join(c.DataDir(node), store.HistoryDir, "*.seg"))
+		kit.Must(t, err)
+		return slices.DeleteFunc(all, func(path string) bool {
+			data, _ := os.ReadFile(path) // the node may have replaced the file
+			return !bytes.Contains(data, []byte(payload))
+		})
+	}
+	retain(t, c.Nodes[3], payload)
+	for range 5 { // fills the first segment
+		retain(t, c.Nodes[3], strings.Repeat("x", 256<<10))
+	}
+	retain(t, c.Nodes[3], "last")
+	book := filepath.Join(c.Dir(), "address-book.toml")
+	founding, err := os.ReadFile(book)
+	kit.Must(t, err)
+	c.Terminate(3)
+	c.Propose(stay, "remove", "3")
+	expectList(t, c, 2, "last", stay...)
+	for _, i := range stay {
+		c.Terminate(i)
+		for _, path := range files(i) {
+			kit.Must(t, os.Remove(path))
+		}
+	}
+	for _, i := range stay { // they no longer have the last events of the old list
+		c.Restart(i)
+	}
+	expectList(t, c, 2, "last", stay...)
+
+	kit.Must(t, os.WriteFile(book, founding, 0o600)) // the nodes share this file, and the others have rewritten it
+	c.Restart(3)
+	c.AwaitRemoved(3)
+	for _, i := range stay {
+		kit.Await(t, "the history of member 3", func() bool { return len(files(i)) > 0 })
+	}
 }
