@@ -255,8 +255,13 @@ func (d *Driver) insert(e *event.Event) *vertex {
 
 // admit adds an event to the window.
 func (d *Driver) admit(e *event.Event) *vertex {
-	d.updateRoundRobin(e.Creator)
+	next, idle := d.nextCreator(), d.window.unorderedEvents == 0
+	awaited := next != nil && next.event.Creator == e.Creator
 	v := d.window.add(e, d.self)
+	// Only a step of the round robin restarts the wait, so that no member can prolong it with events that stay low in the graph.
+	if next == nil || idle || awaited && v.height > d.creator.own.height {
+		d.roundRobin.begun = d.time
+	}
 	v.learned, v.since, d.progressAt = d.wall, d.time, d.time
 	d.creator.changed = true
 	d.changes++

@@ -88,11 +88,3 @@ func (d *Driver) skipCreator(next *vertex) {
 	t.misses++
 	t.begun, next.skipped = d.time, true
 }
-
-// updateRoundRobin is called before an event is inserted. It restarts the wait for the next creator only if the event is by that creator or
-// the cluster was idle, so that no other member can prolong the wait by creating events.
-func (d *Driver) updateRoundRobin(creator int) {
-	if next := d.nextCreator(); next == nil || next.event.Creator == creator || d.window.unorderedEvents == 0 {
-		d.roundRobin.begun = d.time
-	}
-}
