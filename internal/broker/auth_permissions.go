@@ -26,12 +26,10 @@ func (everythingAllowed) MayJoin(_, _, _, _ string, _ byte) (bool, bool) { retur
 func (everythingAllowed) MayTake(_, _, _, _ string) bool                 { return true }
 func (everythingAllowed) MayAskReceipt(_, _, _ string, _ byte) bool      { return true }
 
-// decide checks a permission of the client, with the same function that `foxmq user may` uses. It changes q, and returns only two fields
-// of the users.Verdict, because copying either struct would slow every publish.
-func (c *client) decide(q *users.Question) (v struct{ May, Partly bool }) {
+// decide checks a permission of the client, with the same function that `foxmq user may` uses. It changes q.
+func (c *client) decide(q *users.Question) users.Verdict {
 	q.User, q.Client, q.Program = c.user, c.id, c.program != nil
-	verdict := q.Decide(c.standing().rights)
-	v.May, v.Partly = verdict.May, verdict.Partly
+	v := q.Decide(c.standing().rights)
 	if v.May && c.broker.config.Sparkplug { // whatever concerns a certificate needs the same right to its birth
 		if q.Topic = topic.Births(q.Topic); q.Topic != "" {
 			v.May = q.Decide(c.standing().rights).May
@@ -42,6 +40,9 @@ func (c *client) decide(q *users.Question) (v struct{ May, Partly bool }) {
 
 // mayPublish reports whether the client may publish a message. The argument empty is true if the message has no payload.
 func (c *client) mayPublish(name string, qos byte, retain, empty bool) bool {
+	if !strings.HasPrefix(name, "$") { // most publishes; only the rules decide, and a Question would cost more than they do
+		return c.standing().rights.MayPublish(c.user, c.id, name, qos, retain)
+	}
 	if empty && c.program != nil && topic.IsNotice(name) && !c.stillRetained(name) {
 		return false
 	}

@@ -36,6 +36,7 @@ type dispatcher struct {
 	work     int                         // messages queued plus subscriptions matched since the writers were last woken
 	onMatch  func(*client, subscription) // the method match, bound once to avoid allocations
 	woken    []*client                   // the clients whose writers wakeAll will wake
+	run      resultRun
 
 	published   int64  // the number of messages that were ordered
 	earlyCount  uint64 // the number of messages delivered early: without a quorum, before they were ordered
@@ -319,6 +320,7 @@ func (d *dispatcher) wakeLater(c *client) {
 }
 
 func (d *dispatcher) wakeAll() {
+	d.run.moveTo(nil)
 	d.broker.queued.flush()
 	for _, c := range d.woken {
 		c.routes.woken = false

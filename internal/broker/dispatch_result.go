@@ -38,16 +38,31 @@ func (u *publisher) applied(d *dispatcher, r *replica.Result) {
 
 // done answers a publish, unless a newer connection has taken over the client id.
 func (u *publisher) done(d *dispatcher, r *replica.Result) {
-	c := u.client
-	u.countResult()
+	d.run.moveTo(u)
+	d.run.results++
 	switch {
 	case r.Outcome == replica.Stale:
 	case r.Outcome != replica.Applied && r.Outcome != replica.Repeated:
-		d.refused(c, r)
+		d.refused(u.client, r)
 	case r.Token.Kind > 0:
-		c.outbox.acknowledge(r.Token, successCode(r), explanation{properties: c.ackPosition(r)})
-		d.wakeLater(c)
+		u.client.outbox.acknowledge(r.Token, successCode(r), explanation{properties: u.client.ackPosition(r)})
+		d.wakeLater(u.client)
 	}
+}
+
+// resultRun counts one publisher's consecutive results, and reports them together: its reader writes the same counter on another core.
+type resultRun struct {
+	of      *publisher // nil between two batches
+	results int32
+}
+
+// moveTo ends the run, unless it is this publisher's.
+func (r *resultRun) moveTo(u *publisher) {
+	if r.of != u && r.of != nil {
+		r.of.countResults(r.results)
+		r.results = 0
+	}
+	r.of = u
 }
 
 func (f *trackedPublish) applied(d *dispatcher, r *replica.Result) {

@@ -263,9 +263,9 @@ func (c *client) submitCommand(cmd replica.Command, token replica.Token, size in
 	c.awaitBacklog(c.backlogLimit())
 }
 
-// countResult records that a publish has been applied or abandoned, and wakes awaitAll if no other is outstanding.
-func (u *publisher) countResult() {
-	if u.unapplied.Add(-1) <= 0 {
+// countResults records that n publishes have been applied or abandoned, and wakes awaitAll if no other is outstanding.
+func (u *publisher) countResults(n int32) {
+	if u.unapplied.Add(-n) <= 0 {
 		u.caughtUp.Raise()
 	}
 }

@@ -108,7 +108,7 @@ func (c *client) giveUpOn(p postponed) {
 	case p.token.Owner == &c.handshake:
 		c.announced.Store(false)
 	case !p.deadline.IsZero():
-		c.publisher.countResult()
+		c.publisher.countResults(1)
 		c.broker.counters.RefusedPublishes.Add(1)
 		c.outbox.answer(p.token, c.publisher.reportUnordered(p.token, mqtt.QuotaExceeded))
 	}
