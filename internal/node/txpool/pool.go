@@ -28,6 +28,9 @@ const workFlight = 4 * time.Millisecond
 // credit is how many bytes, with overhead, a client that submits little may send ahead of clients that always have commands waiting.
 const credit = 1 << 20
 
+// runCost is how many bytes, with overhead, a busy client sends in a row. Its commands lie together in memory, and often share a topic.
+const runCost = 1 << 10
+
 // Pool holds the transactions that were submitted on this node and are not applied yet. They pass through two queues. The first,
 // Pool.waiting, serves the clients fairly. The second, Pool.flying, has the transactions in flight: they have a number and are in an event.
 // They stay there until they are applied. If an event goes stale (is never ordered), a new one carries them with the same numbers.
@@ -74,7 +77,7 @@ func (t *transaction) large() bool { return t.split || t.cost >= largeCost }
 
 // New returns an empty pool with a capacity of the given bytes. It calls wake when a transaction can be put into an event.
 func New(bytes int, wake func()) *Pool {
-	return &Pool{
+	p := &Pool{
 		room:    newRoom(bytes),
 		wake:    wake,
 		start:   time.Now(),
@@ -82,6 +85,8 @@ func New(bytes int, wake func()) *Pool {
 		flying:  container.FIFO[transaction]{Keep: 1 << 14},
 		window:  window{size: firstWindow},
 	}
+	p.waiting.ServeRuns(runCost)
+	return p
 }
 
 // Withdraw removes a client's CONNECT if it is not in an event yet, and reports whether it did. The token's Owner must be comparable.

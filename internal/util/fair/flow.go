@@ -11,6 +11,7 @@ type flow[T any] struct {
 	start  uint64   // virtual time at which the next request starts
 	finish uint64   // virtual time at which the last request finished
 	since  uint64   // order of arrival in the parent's heap; decides between equal start times
+	blur   uint64   // the low bits of start that do not count in the parent's heap; see Queue.ServeRuns
 	index  int      // index in the parent's heap, or notQueued
 
 	requests fifo[T] // only clients have requests
@@ -28,7 +29,7 @@ type flow[T any] struct {
 func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
 	c := level[key]
 	if c == nil {
-		c = &flow[T]{key: key, parent: f, index: notQueued, credit: f.credit, now: f.credit}
+		c = &flow[T]{key: key, parent: f, blur: f.blur, index: notQueued, credit: f.credit, now: f.credit}
 		level[key] = c
 	}
 	return c
@@ -121,7 +122,8 @@ func (f *flow[T]) ahead(child *flow[T]) bool {
 
 // before reports whether f is served before g. Both are in the same heap.
 func (f *flow[T]) before(g *flow[T]) bool {
-	return f.start < g.start || f.start == g.start && f.since < g.since
+	a, b := f.start|f.blur, g.start|g.blur
+	return a < b || a == b && f.since < g.since
 }
 
 // leave removes a child from the heap. When the heap becomes empty, the virtual time advances to the latest finish time, so that past costs

@@ -26,6 +26,10 @@ func NewQueue[T any](credit int64) *Queue[T] {
 	return &Queue[T]{root: root, users: map[Key]*flow[T]{}, addresses: map[Key]*flow[T]{}, clients: map[Key]*flow[T]{}}
 }
 
+// ServeRuns lets a busy client be served requests of about this cost in a row, which is faster than changing clients after each. The cost
+// must be a power of two. Call it before the first Push.
+func (q *Queue[T]) ServeRuns(cost uint64) { q.root.blur = cost - 1 }
+
 // Len returns the number of waiting requests.
 func (q *Queue[T]) Len() int { return q.count }
 

@@ -285,3 +285,28 @@ func TestAQuietClientPassesManyThatAskAgainAndAgain(t *testing.T) {
 		}
 	}
 }
+
+// Busy clients are served in runs, and a client that has been served less still goes first.
+func TestRuns(t *testing.T) {
+	q := NewQueue[string](64)
+	q.ServeRuns(4)
+	for range 200 {
+		q.Push(Key{Client: 1}, "a", 1)
+		q.Push(Key{Client: 2}, "b", 1)
+	}
+	serve := func(n int) (served string) {
+		for range n {
+			next, _ := q.Front()
+			served += *next
+			q.Pop()
+		}
+		return served
+	}
+	if got, want := serve(18), "aaaabbbbaaaabbbbaa"; got != want {
+		t.Errorf("served %s, want %s", got, want)
+	}
+	q.Push(Key{Client: 3}, "c", 1)
+	if got := serve(1); got != "c" {
+		t.Errorf("%s goes before a new client", got)
+	}
+}
