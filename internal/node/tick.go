@@ -96,7 +96,8 @@ func (l *loop) nextTick() int64 {
 	if p == nil || p.State != driver.Active || l.node.ticking.Load() || l.node.verdict.Load().Behind {
 		return 0
 	}
-	if l.node.suspected() {
+	suspected := l.node.suspected()
+	if d == nil && suspected {
 		return l.ticked + tickInterval
 	}
 	if d == nil {
@@ -108,7 +109,11 @@ func (l *loop) nextTick() int64 {
 	if d.beat > 0 { // the interval grows with the beat, or a node whose clock is ahead would tick all the time
 		stagger, interval = beatStagger, min(max(d.beat/2, beatInterval), tickInterval)
 	}
-	return max(d.at-l.node.cfg.Clock.Ahead()+int64(rank)*stagger, l.ticked+interval)
+	at := max(d.at-l.node.cfg.Clock.Ahead()+int64(rank)*stagger, l.ticked+interval)
+	if suspected { // never later than without the suspicion, or a faulty member could slow the running clock
+		return min(at, l.ticked+tickInterval)
+	}
+	return at
 }
 
 // tick submits a tick if one is due. If the pool is full, none is needed, because the waiting transactions advance the time.

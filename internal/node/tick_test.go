@@ -41,3 +41,28 @@ func TestNextTick(t *testing.T) {
 		}
 	}
 }
+
+// TestSuspicionDelaysNoTick: a faulty member can suspect this node again after each of its ticks. If that postponed the ticks of the
+// running clock, every pause would count as a stall, and delayed messages and claims would be late.
+func TestSuspicionDelaysNoTick(t *testing.T) {
+	const ticked = 100 * tickInterval
+	for _, test := range []struct {
+		name string
+		wait *deadline
+		want int64
+	}{
+		{"nothing to wait for", nil, ticked + tickInterval},
+		{"a distant deadline", &deadline{2 * ticked, 0, 0}, ticked + tickInterval},
+		{"a deadline that has passed", &deadline{ticked, 0, 0}, ticked + tickInterval},
+		{"a long beat", &deadline{ticked + 10*tickInterval, 0, 10 * tickInterval}, ticked + tickInterval},
+		{"a short beat", &deadline{ticked + beatInterval, 3, beatInterval}, ticked + beatInterval + beatStagger},
+	} {
+		n := &Node{shared: newShared(&Config{PoolBytes: 1}), list: membership.Founding(make([]*ecdsa.PublicKey, 4)), cfg: Config{Clock: clock.New(clock.Config{})}, peers: make([]*mailbox, 4)}
+		n.driverStatus.Store(&driver.Status{State: driver.Active})
+		n.memberStates.Store(&[]memberState{{suspected: true}})
+		n.deadline.Store(test.wait)
+		if got := (&loop{node: n, ticked: ticked}).nextTick(); got != test.want {
+			t.Errorf("%s: %d, want %d", test.name, got, test.want)
+		}
+	}
+}
