@@ -140,7 +140,7 @@ func (v *levels) due() (next uint64, ok bool) {
 	return next, able && next > v.node.Level() && now >= at+int64(v.node.cfg.Self)*raiseStagger
 }
 
-// proposeRise collects the level promises of all members and submits them. If a promise is missing, run tries again later.
+// proposeRise collects the level promises of all members that are not left out, and submits them. If one is missing, run tries again later.
 func (v *levels) proposeRise(ctx context.Context, next uint64) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -150,7 +150,11 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 	now := v.node.applied.Time.Load()
 	promises := make([]*event.LevelPromise, len(v.node.peers))
 	var all sync.WaitGroup
+	without := v.status().Without
 	for member := range promises {
+		if slices.Contains(without, v.node.list.Members[member].Number) {
+			continue // its promise is not needed, and an expired one would make the whole command invalid
+		}
 		all.Go(func() {
 			if w, err := v.requestPromise(ctx, member, next, now); err != nil {
 				v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.memberField(member), zap.Error(err))

@@ -31,7 +31,10 @@ func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*even
 	p := &v.promise
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	without, ready := v.mayPromise(next)
+	v.mu.Lock()
+	local := n.cfg.Now()
+	without, ready := v.tracker.Self(local).Without, v.tracker.Promise(next, local)
+	v.mu.Unlock()
 	if !n.member() || next <= n.Level() || !ready || v.requireLocked(next) != nil {
 		return nil, errNotReady
 	}
@@ -45,14 +48,6 @@ func (v *levels) signPromise(ctx context.Context, next uint64, now int64) (*even
 	}
 	p.given, p.latest = at, w
 	return w, nil
-}
-
-// mayPromise reports whether this node may promise to move to the level. It also returns the members that the operator has left out.
-func (v *levels) mayPromise(next uint64) (without []int, ok bool) {
-	now := v.node.cfg.Now()
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.tracker.Self(now).Without, v.tracker.Promise(next, now)
 }
 
 // promiseState records which level this node has promised. It has its own lock, which is held while the disk is written.

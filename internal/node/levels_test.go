@@ -1,7 +1,9 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
+	"crypto/ecdsa"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +15,9 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/node/transfer"
 )
 
 // version returns the version that keeps older programs out of a member's data directory.
@@ -147,6 +151,46 @@ func TestMembersAreLeftOutByASupermajority(t *testing.T) {
 			if err := d.members[0].node.LeaveOut(wrong); err == nil {
 				t.Errorf("member 0 may leave out %v", wrong)
 			}
+		}
+	})
+}
+
+// expiredPromise is a network on which member 3 answers with a promise that is correctly signed, but has expired.
+type expiredPromise struct {
+	*network
+	key *ecdsa.PrivateKey // of member 3
+}
+
+func (e expiredPromise) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
+	if peer != 3 || request[0] != transfer.AskPromise {
+		return e.network.Request(ctx, peer, request)
+	}
+	w := &event.LevelPromise{Creator: 3, Level: level.Highest, Time: 1}
+	err := w.Sign(e.key, e.cluster.members[3].domain)
+	return io.NopCloser(bytes.NewReader(w.Append(nil))), err
+}
+
+// TestLeftOutMemberCannotBlockTheRise: a faulty member keeps the level down until the operators leave it out, and no longer.
+func TestLeftOutMemberCannotBlockTheRise(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var key *ecdsa.PrivateKey
+		c := newCluster(t, 4, func(_ int, cfg *node.Config) { cfg.RiseAfter, key = time.Second, cfg.Key })
+		for _, m := range c.members {
+			m.transport = expiredPromise{m.net, key}
+		}
+		c.members[3].transport = speechless{c.members[3].net}
+		c.start(0, 1, 2, 3)
+		time.Sleep(10 * time.Second)
+		for _, m := range c.members[:3] {
+			if got := m.node.Level(); got != level.First {
+				t.Fatalf("at level %d with an expired promise", got)
+			}
+			if err := m.node.LeaveOut([]int{3}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, m := range c.members {
+			eventually(t, "the level rises", func() bool { return m.node.Level() == level.Highest })
 		}
 	})
 }

@@ -46,22 +46,18 @@ func PromisesSuffice(members int, level uint64, now int64, promises []event.Leve
 	if len(promises) < quorum || len(promises) > members {
 		return false
 	}
-	missing := make([]int, 0, members-len(promises))
 	next := 0
 	for i := range promises {
 		w := &promises[i]
 		if w.Creator < next || w.Creator >= members || w.Level != level || w.Time > now || now-w.Time > Lifetime {
 			return false
 		}
-		for ; next < w.Creator; next++ {
-			missing = append(missing, next)
-		}
-		next++
+		next = w.Creator + 1
 	}
-	for ; next < members; next++ {
-		missing = append(missing, next)
-	}
-	if len(missing) > 0 && countExcluding(promises, missing) < quorum {
+	missing := container.Indexes(members, func(member int) bool {
+		return !slices.ContainsFunc(promises, func(p event.LevelPromise) bool { return p.Creator == member })
+	})
+	if countExcluding(promises, missing) < quorum {
 		return false
 	}
 	return !slices.ContainsFunc(promises, func(p event.LevelPromise) bool { return !signed(&p) })
