@@ -66,7 +66,7 @@ type Retained struct {
 // Get returns the message that is retained on a topic. It sees every message whose publisher got its answer before the call, on any node.
 // So it waits while the cluster cannot order messages.
 func (c *Client) Get(ctx context.Context, name string) (Retained, error) {
-	if !topic.ValidName(name) {
+	if !topic.ValidName(name) || topic.IsForm(name) { // a form stands for another topic, so Update would never see its own writes
 		return Retained{}, &ReasonError{Code: byte(mqtt.TopicNameInvalid)}
 	}
 	var found []*client.Received
@@ -112,7 +112,9 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 		if err != nil {
 			return Place{}, err
 		}
-		m, unchanged := withoutInstructions(r.Message), IfUnchanged("", r.Place)
+		m, unchanged := r.Message, IfUnchanged("", r.Place)
+		// Earlier releases stored properties such as foxmq-delay like any others. The cluster would follow them if they were published again.
+		m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return replica.IsInstruction(p.Name) })
 		if err := change(&m); err != nil {
 			return Place{}, err
 		}
@@ -133,6 +135,7 @@ func (c *Client) Update(ctx context.Context, name string, change func(*Message) 
 type Claim struct {
 	name    string
 	held    *client.Claim
+	ctx     context.Context // ends with held.Context, or when Client.Close begins
 	release func()
 }
 
@@ -152,17 +155,16 @@ func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 	if err != nil {
 		return nil, fmt.Errorf("foxmq: claim %.100q: %w", name, err)
 	}
+	var cancel context.CancelFunc
+	claim.ctx, cancel = context.WithCancel(claim.held.Context)
+	stop := context.AfterFunc(c.ctx, cancel) // Close waits for handlers before it releases claims, and a handler may work under this one
 	claim.release = sync.OnceFunc(func() {
+		stop()
 		claim.held.Release()
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		delete(c.claims, claim)
+		c.claims.Delete(claim)
 	})
-	c.mu.Lock()
-	closed := c.closed
-	c.claims[claim] = struct{}{}
-	c.mu.Unlock()
-	if closed {
+	c.claims.Store(claim, nil)
+	if c.ctx.Err() != nil { // Close may have missed this claim
 		claim.Release()
 		return nil, ErrClosed
 	}
@@ -170,7 +172,7 @@ func (c *Client) Claim(ctx context.Context, name string) (*Claim, error) {
 }
 
 // Context returns a context that ends when the claim is lost or released, or the client is closed. Do the claimed work under it.
-func (c *Claim) Context() context.Context { return c.held.Context }
+func (c *Claim) Context() context.Context { return c.ctx }
 
 // Token returns a number that is greater than that of every earlier holder. Pass it to other systems, so that they can refuse a holder who
 // was frozen and has not noticed the loss yet.
@@ -183,10 +185,3 @@ func (c *Claim) IfHeld() Condition {
 
 // Release ends the claim's context, and passes the name to the next in line. It may be called more than once.
 func (c *Claim) Release() { c.release() }
-
-// withoutInstructions removes properties such as foxmq-delay from a stored message. Earlier releases stored them like any others, and the
-// cluster would follow them if the message were published again.
-func withoutInstructions(m Message) Message {
-	m.Properties = slices.DeleteFunc(m.Properties, func(p Property) bool { return replica.IsInstruction(p.Name) })
-	return m
-}

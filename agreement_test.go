@@ -52,7 +52,7 @@ func TestConditionsAndGet(t *testing.T) {
 	if _, err := a.Publish(ctx, m); err == nil || !strings.Contains(err.Error(), "want absent") {
 		t.Errorf("a wrong condition: %v", err)
 	}
-	for _, name := range []string{"a/#", "$queue/a", "$share/a/b", "$foxmq/claim/a", "$SYS/a", ""} {
+	for _, name := range []string{"a/#", "$queue/a", "$share/a/b", "$foxmq/claim/a", "$foxmq/first/a", "$foxmq/delay/1/a", "$SYS/a", ""} {
 		if _, err := a.Get(ctx, name); err == nil {
 			t.Errorf("Get accepts %q", name)
 		}
@@ -141,6 +141,26 @@ func TestAClaimEnds(t *testing.T) {
 	case <-ctx.Done():
 		t.Error("the claim outlives its node")
 	}
+}
+
+// Close waits for handlers, so it must end the context that they work under before it waits.
+func TestCloseEndsAHandlerThatWorksUnderAClaim(t *testing.T) {
+	c, ctx := join(t, lone.StartRisen(t), "a"), kit.Context(t)
+	working := make(chan struct{})
+	c.mustSubscribe(t, "task", func(context.Context, *foxmq.Delivery) error {
+		claim := must(c.Claim(ctx, "task"))
+		defer claim.Release()
+		close(working)
+		select {
+		case <-claim.Context().Done():
+		case <-ctx.Done():
+			t.Error("Close waits for the handler, and the handler for the end of its claim")
+		}
+		return nil
+	})
+	must(c.Publish(ctx, foxmq.Message{Topic: "task"}))
+	<-working
+	c.Close()
 }
 
 func TestSendersAndTimers(t *testing.T) {

@@ -35,13 +35,13 @@ type Client struct {
 	cancel  context.CancelFunc
 	replies replies
 	reader  client.Reader
+	claims  sync.Map                  // the keys are the *Claim that are not released yet
 	gone    atomic.Pointer[dialError] // set once dialing has failed because the server has stopped
 
 	mu            sync.Mutex
 	publisher     *client.Publisher          // nil until it is first needed; guarded by mu
 	closed        bool                       // guarded by mu
 	subscriptions map[*Subscription]struct{} // guarded by mu
-	claims        map[*Claim]struct{}        // guarded by mu
 }
 
 // programIDs is the prefix of the client ids that are reserved for embedding programs.
@@ -56,7 +56,7 @@ func newClient(name string, dial func(ctx context.Context) (net.Conn, error), lo
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	c := &Client{
 		name: name, dial: dial, log: log.With("client", name), id: programIDs + "client/" + name + "/" + rand.Text(),
-		subscriptions: map[*Subscription]struct{}{}, claims: map[*Claim]struct{}{}, replies: replies{lock: make(chan struct{}, 1)},
+		subscriptions: map[*Subscription]struct{}{}, replies: replies{lock: make(chan struct{}, 1)},
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.awaitAgreement = func(context.Context) error { return nil }
@@ -168,8 +168,8 @@ func (c *Client) Forget(ctx context.Context, name string) error {
 	return nil
 }
 
-// Close ends the subscriptions and waits for their handlers to return. Then it waits, for a few seconds at most, until the messages that
-// were already sent are ordered. Finally it releases the client's claims, so stop their work first. A handler must not call Close.
+// Close ends the subscriptions and the claims' contexts, and waits for the handlers to return. Then it waits, for a few seconds at most,
+// until the sent messages are ordered. Finally it releases the claims, so stop other work under them first. A handler must not call Close.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closed {
@@ -178,7 +178,7 @@ func (c *Client) Close() error {
 	}
 	c.closed = true
 	open := slices.Collect(maps.Keys(c.subscriptions))
-	publisher, claims := c.publisher, slices.Collect(maps.Keys(c.claims))
+	publisher := c.publisher
 	c.mu.Unlock()
 	c.cancel()
 	for _, s := range open {
@@ -187,8 +187,8 @@ func (c *Client) Close() error {
 	if publisher != nil {
 		publisher.Close()
 	}
-	for _, claim := range claims {
-		claim.Release()
+	for claim := range c.claims.Range {
+		claim.(*Claim).Release()
 	}
 	c.reader.Close()
 	return nil

@@ -100,10 +100,8 @@ func (e *events) start() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		for ctx.Err() == nil {
-			select {
-			case call := <-e.waiting:
+			if call, err := pace.Receive(ctx, e.waiting, context.Canceled); err == nil {
 				e.call(ctx, call)
-			case <-ctx.Done():
 			}
 		}
 	}()
