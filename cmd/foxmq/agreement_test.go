@@ -17,6 +17,9 @@ import (
 
 	"go.uber.org/zap/zapcore"
 
+	"github.com/foxmq/foxmq"
+	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/lone"
 )
@@ -42,7 +45,9 @@ func TestAgreementCommands(t *testing.T) {
 	expect(exitUnmet, "nothing is retained", "get", "a")
 	version, _, _ := strings.Cut(expect(exitOK, "", "pub", "a", "one", "--first", "--order", "-i", "x y"), " ")
 	expect(exitUnmet, "version "+version+" is retained", "pub", "a", "two", "--first")
+	expect(exitUnmet, "- -\n", "pub", "a", "two", "--first", "--order") // the winner's version is not the loser's position
 	expect(exitOK, version+" ", "get", "a", "--order")
+	expect(exitOK, "one", "get", "a", "-W", "0")
 	expect(exitOK, `- "x y" one`, "get", "a", "--sender")
 	expect(exitOK, `"sender_user":"","sender_client":"x y"`, "sub", "a", "--sender", "--json", "-C", "1")
 	for range 2 {
@@ -66,8 +71,31 @@ func TestAgreementCommands(t *testing.T) {
 	expect(exitUsage, "cannot resume a session", "claim", "lock", "-c", "-i", "kept", "--", "true")
 	expect(exitUsage, "NAME -- COMMAND", "claim", "lock", "true")
 	expect(exitFailed, "not found", "claim", "lock", "--", "no-such-program")
+	expect(exitOK, "", "claim", "lock", "-W", "3600", "--", "true")
+	expect(exitUsage, "--timeout", "claim", "lock", "-W", "-1s", "--", "true")
 	expect(128+9, "killed", "claim", "lock", "--", "sh", "-c", "kill -9 $$")
 	expect(42, "lock 1", "claim", "lock", "--", "sh", "-c", "echo $FOXMQ_CLAIM_NAME $FOXMQ_CLAIM_TOKEN; exit 42")
+}
+
+// "Not authorized" alone would mislead a user who may publish to the topic.
+func TestARefusedConditionIsExplained(t *testing.T) {
+	nodes := foxmqtest.Start(t, 1, func(o *foxmq.Options) {
+		o.Hooks = []foxmq.Hooks{{Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) {
+			return &foxmq.Grant{Rules: []foxmq.Rule{{Allow: true, Publish: true, Filter: "a"}}}, nil
+		}}}
+	})
+	code, printed := against(kit.Context(t), &lone.Node{Addr: nodes.Addr(0)}, "pub", "a", "x", "--first")
+	if code != exitFailed || !strings.Contains(printed, "needs the right to subscribe") {
+		t.Errorf("exit %d, %q", code, printed)
+	}
+}
+
+// A frozen node accepts connections, but does not answer CONNECT.
+func TestGetHasTimeToTryASecondServer(t *testing.T) {
+	timeout, err := time.ParseDuration(newGet().Flags().Lookup("timeout").DefValue)
+	if err != nil || timeout <= client.ConnectTimeout {
+		t.Errorf("get gives up after %v, and leaves a server after %v: %v", timeout, client.ConnectTimeout, err)
+	}
 }
 
 func TestALostClaimEndsItsCommand(t *testing.T) {

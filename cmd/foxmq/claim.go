@@ -14,6 +14,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/client/cli"
+	"github.com/foxmq/foxmq/internal/config"
 )
 
 const claimLong = `Wait in line for a name, and run a command while holding it. A name has at most one holder in the cluster.
@@ -31,8 +32,11 @@ does with processes that the command leaves running.
 
 func newClaim() *cobra.Command {
 	connection := cli.Connection{MustFinish: true}
+	var settings struct {
+		Timeout time.Duration `flag:"timeout" short:"W" from:"0" to:"3650d" help:"stop waiting in line after this time, with exit code 27"`
+	}
 	cmd := &cobra.Command{Use: "claim NAME -- COMMAND [ARGUMENT...]", Short: "Run a command while holding a lock", Long: claimLong}
-	timeout := cmd.Flags().DurationP("timeout", "W", 0, "stop waiting in line after this time, with exit code 27")
+	config.Bind(cmd.Flags(), &settings)
 	withConnection(cmd, &connection, func(ctx context.Context, cmd *cobra.Command, args []string) error {
 		words := cmd.Flags().NArg() - cmd.ArgsLenAtDash()
 		if cmd.ArgsLenAtDash() < 0 || words == 0 || len(args) != words+1 {
@@ -48,7 +52,7 @@ func newClaim() *cobra.Command {
 		if _, err := exec.LookPath(args[1]); err != nil {
 			return err
 		}
-		waiting, cancel := withTimeout(ctx, *timeout, "the claim was not granted within")
+		waiting, cancel := withTimeout(ctx, settings.Timeout, "the claim was not granted within")
 		defer cancel()
 		claim, err := client.Acquire(waiting, link, args[0], connection.Properties.Of("subscribe"), func() {
 			fmt.Fprintf(cmd.ErrOrStderr(), "foxmq: waiting in line for %s\n", printable(args[0]))
@@ -93,7 +97,7 @@ func runClaimed(ctx context.Context, cmd *cobra.Command, claim *client.Claim, na
 		_ = child.Cancel() // what the command has left running must not work beside the next holder
 	}
 	if lost != nil {
-		return &exitError{fmt.Errorf("the claim was lost, so the command was stopped: %w", lost), exitLost}
+		return &exitError{fmt.Errorf("the claim was lost with its connection, so the command was stopped: %w", lost), exitLost}
 	}
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	if !ok {

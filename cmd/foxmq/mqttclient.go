@@ -72,9 +72,9 @@ func errFilter(filter string) error {
 	return usagef("topic filter %q: + must be a whole level, and # the last one", filter)
 }
 
-// withTimeout returns a context that times out after d, or never if d is 0. A timeout's cause is an error with the exit code exitTimeout.
+// withTimeout returns a context that times out after d, or never if d is 0 or config.Off. A timeout's cause has the exit code exitTimeout.
 func withTimeout(ctx context.Context, d time.Duration, what string) (context.Context, context.CancelFunc) {
-	if d == 0 {
+	if d <= 0 {
 		return context.WithCancel(ctx)
 	}
 	return context.WithTimeoutCause(ctx, d, &exitError{fmt.Errorf("%s %v", what, d), exitTimeout})

@@ -64,6 +64,10 @@ var quotaHelp = map[string]string{
 	"waiting_bytes":      "size of the messages waiting in the user's sessions and queues",
 	"direct":             "the user's direct messages ($to/CLIENT_ID) that wait for their recipients",
 	"direct_bytes":       "size of the user's waiting direct messages ($to/CLIENT_ID)",
+	"once_ids":           "remembered IDs of the user's messages (foxmq-once)",
+	"claims":             "the user's places in lines for claims, and names that it has left vacant",
+	"timers":             "the user's delayed messages",
+	"timer_bytes":        "size of the user's delayed messages",
 }
 
 func poolFlag(p admin.Pool) string { return strings.ReplaceAll(p.Name, "_", "-") }

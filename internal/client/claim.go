@@ -25,7 +25,6 @@ type Claim struct {
 	Grace time.Duration
 
 	filter string
-	inLine bool // the SUBSCRIBE was granted
 	conn   *Client
 	end    context.CancelCauseFunc
 	pings  sync.WaitGroup
@@ -38,20 +37,16 @@ func Acquire(ctx context.Context, link Link, name string, properties mqtt.UserPr
 	if name == "" || !topic.ValidName(topic.ClaimPrefix+name) {
 		return nil, fmt.Errorf("claim %.100q: want a name such as leader or task/7, without + and #", name)
 	}
-	err = link.attempt(ctx, func() (bool, error) {
-		c = &Claim{filter: topic.ClaimPrefix + name}
-		err := c.acquire(ctx, &link, properties, onWaiting)
-		return c.inLine, err
+	err = link.attempt(ctx, func() (inLine bool, err error) {
+		c, inLine, err = acquire(ctx, &link, name, properties, onWaiting)
+		return inLine, err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return c, nil
+	return c, err
 }
 
-// acquire waits in line on one connection.
-func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserProperties, onWaiting func()) (err error) {
-	held := make(chan uint64, 1)
+// acquire waits in line on one connection. The result inLine is true if the SUBSCRIBE was granted.
+func acquire(ctx context.Context, link *Link, name string, properties mqtt.UserProperties, onWaiting func()) (_ *Claim, inLine bool, err error) {
+	c, held := &Claim{filter: topic.ClaimPrefix + name}, make(chan uint64, 1)
 	o := link.Options
 	o.Agreement = true
 	o.OnMessage = func(p *mqtt.Publish) {
@@ -65,7 +60,7 @@ func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserPro
 		}
 	}
 	if c.conn, err = link.connect(ctx, &o); err != nil {
-		return err
+		return nil, false, err
 	}
 	c.Context, c.end = context.WithCancelCause(context.Background())
 	c.Grace = c.conn.interval() / 2
@@ -74,7 +69,7 @@ func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserPro
 	defer stop()
 	context.AfterFunc(c.Context, stop)
 	err = c.conn.SubscribeTo(waiting, &mqtt.Subscribe{Subscriptions: []mqtt.Subscription{{Filter: c.filter}}, UserProperties: properties})
-	if c.inLine = err == nil; c.inLine {
+	if inLine = err == nil; inLine {
 		c.Token, _ = pace.Receive(waiting, held, nil)
 	}
 	if waiting.Err() != nil || c.Context.Err() != nil {
@@ -83,8 +78,9 @@ func (c *Claim) acquire(ctx context.Context, link *Link, properties mqtt.UserPro
 	if err != nil {
 		c.end(err)
 		c.Release()
+		return nil, inLine, err
 	}
-	return err
+	return c, true, nil
 }
 
 // watch pings the server until the claim can no longer be trusted, and returns the reason. Its deadline is one keep alive after the last

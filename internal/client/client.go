@@ -76,7 +76,7 @@ var errUnreleased = fmt.Errorf("%w before the message was released", ErrClosed)
 type RefusedError struct {
 	Packet mqtt.Type
 	Code   mqtt.ReasonCode
-	Reason string // the server's reason string; set only for vague codes, such as "unspecified error"
+	Reason string // the server's reason string; set only for vague codes, such as "unspecified error", and for instructions
 	First  uint64 // if the requested history is gone, the first index that is still kept; otherwise 0
 
 	Failed string   // the condition of a PUBLISH that did not hold, or ""

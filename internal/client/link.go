@@ -18,8 +18,8 @@ const (
 	// shortestPause and longestPause limit the back-off between attempts to connect.
 	shortestPause = 50 * time.Millisecond
 	longestPause  = 5 * time.Second
-	// connectTimeout is how long the server may take to answer CONNECT.
-	connectTimeout = 30 * time.Second
+	// ConnectTimeout is how long the server may take to answer CONNECT.
+	ConnectTimeout = 30 * time.Second
 	// closeTimeout limits the wait for the last packets when a client disconnects.
 	closeTimeout = 5 * time.Second
 )
@@ -66,7 +66,7 @@ func (l *Link) run(ctx context.Context, o *Options, begin func(context.Context, 
 	}
 }
 
-var errNoConnack = fmt.Errorf("the server has not answered CONNECT within %v", connectTimeout)
+var errNoConnack = fmt.Errorf("the server has not answered CONNECT within %v", ConnectTimeout)
 
 // errGone means that the server is gone permanently, so the client does not reconnect.
 var errGone = errors.New("there is no server any more")
@@ -96,7 +96,7 @@ func (l *Link) connect(ctx context.Context, o *Options) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("dial: %w", err)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout, errNoConnack)
+	ctx, cancel := context.WithTimeoutCause(ctx, ConnectTimeout, errNoConnack)
 	defer cancel()
 	c, err := Connect(ctx, conn, *o)
 	if err == nil && o.Agreement && c.connack.UserProperties.Get("foxmq-level") == "" {

@@ -189,7 +189,7 @@ func (c *Client) noteAck(ack *mqtt.Ack) {
 	if ack.Code == mqtt.NoMatchingSubscribers && c.options.OnUnmatched != nil {
 		c.options.OnUnmatched()
 	}
-	if !c.options.Positions {
+	if !c.options.Positions || ack.Code.Failed() { // a refusal may name the position of another message
 		return
 	}
 	c.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -104,10 +105,11 @@ func (c *Client) answered(id uint16, answer mqtt.Packet) error {
 	return nil
 }
 
-// refusal returns the error for a reason code. For vague codes, such as "unspecified error", it includes the server's reason string.
+// refusal returns the error for a reason code. It keeps the reason string if the code is vague, or the string is about an instruction.
 func refusal(packet mqtt.Type, code mqtt.ReasonCode, text string, properties mqtt.UserProperties) *RefusedError {
 	e := &RefusedError{Packet: packet, Code: code}
-	if code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid {
+	vague := code == mqtt.ImplementationSpecificError || code == mqtt.UnspecifiedError || code == mqtt.TopicFilterInvalid
+	if vague || strings.HasPrefix(text, "foxmq-") {
 		e.Reason = text
 		e.Failed, e.Found = properties.Get("foxmq-failed"), TakePosition(&mqtt.Forwarded{UserProperties: properties})
 		e.First, _ = strconv.ParseUint(properties.Get("foxmq-first"), 10, 64) // 0 if the property is absent
