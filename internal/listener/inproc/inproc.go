@@ -8,7 +8,6 @@ package inproc
 
 import (
 	"net"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -41,10 +40,10 @@ func (e *ProgramEnd) OnOrdered(f Ordered) { e.ordered.Store(&f) }
 // OnExplained sets the function that receives the reason string and user properties of a refusal, just before its result.
 func (e *ProgramEnd) OnExplained(f func(string, mqtt.UserProperties)) { e.explained.Store(&f) }
 
-// Close implements net.Conn. It lets the broker's reader run: a program that closes many connections in a loop would otherwise wake all
-// their readers at once, and every other goroutine would wait behind these.
+// Close implements net.Conn. It waits a moment for the broker to close its end. A program that closes many connections in a loop would
+// otherwise wake all their readers at once, and other clients would wait behind these.
 func (e *ProgramEnd) Close() error {
-	defer runtime.Gosched()
+	defer e.out.awaitReader(time.Millisecond)
 	return e.conn.Close()
 }
 

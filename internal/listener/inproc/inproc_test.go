@@ -91,6 +91,23 @@ func TestCloseEndsWhoWaits(t *testing.T) {
 	})
 }
 
+func TestTheProgramsCloseWaitsForTheBrokerButNotForEver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		program, broker := inproc.New("test")
+		closed := make(chan error, 1)
+		go func() { closed <- program.Close() }()
+		if synctest.Wait(); len(closed) > 0 {
+			t.Error("Close has not waited for the broker")
+		}
+		broker.Close()
+		if synctest.Wait(); len(closed) == 0 {
+			t.Error("Close still waits after the broker has closed")
+		}
+		ignored, _ := inproc.New("test")
+		ignored.Close() // the test fails with a deadlock if this never returns
+	})
+}
+
 func TestDeadlines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		program, broker := inproc.New("test")

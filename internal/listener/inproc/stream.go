@@ -122,6 +122,17 @@ func (s *stream) closeReader() {
 	s.change.Broadcast()
 }
 
+// awaitReader waits until the reader has closed, but no longer than most.
+func (s *stream) awaitReader(most time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d := deadline{at: time.Now().Add(most)}
+	for !s.closed && !d.passed() {
+		s.wait(&d)
+	}
+	d.disarm()
+}
+
 // setDeadline sets d, which is s.readBy or s.writeBy.
 func (s *stream) setDeadline(d *deadline, t time.Time) {
 	s.mu.Lock()
