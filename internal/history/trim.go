@@ -43,7 +43,10 @@ func (s *Store) firstHeld() uint64 {
 
 // trim removes the oldest segments while a limit is exceeded. The caller holds s.disk.
 func (s *Store) trim() {
-	if s.idle() {
+	s.mu.Lock()
+	idle := !s.resumed || len(s.segments) == 0
+	s.mu.Unlock()
+	if idle {
 		return
 	}
 	free := s.cfg.Free()
@@ -62,12 +65,6 @@ func (s *Store) trim() {
 			free += g.size
 		}
 	}
-}
-
-func (s *Store) idle() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return !s.resumed || len(s.segments) == 0
 }
 
 // nextToRemove returns the oldest segment if a limit requires its removal, or else nil. The caller holds s.disk.
