@@ -92,13 +92,18 @@ func (o *owner) storeDeadLetters(ctx context.Context, batch []*connector.Record,
 		}
 		commands = append(commands, cmd)
 	}
-	if failed := o.publish(ctx, commands); failed != nil {
-		return failed
+	stored, failed := o.cfg.Stream.Order(ctx, o.submitter(), commands...)
+	for i, outcome := range stored {
+		switch outcome {
+		case replica.Applied, replica.Repeated:
+			outcomes[refused[i]] = nil
+		case replica.Full:
+			return errNoRoom
+		default:
+			return errDeposed
+		}
 	}
-	for _, at := range refused[:len(commands)] {
-		outcomes[at] = nil
-	}
-	return err
+	return cmp.Or(failed, err)
 }
 
 // refuse returns the command that stores an incoming message as a dead letter. The argument `to` is the message as the bridge's rule would

@@ -20,6 +20,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // maxInvalid is how many payload bytes a dead letter keeps of an incoming message that is too large or otherwise invalid.
@@ -66,10 +67,19 @@ func (in *inbox) Take(ctx context.Context, messages []connector.Incoming) error 
 		}
 		commands = append(commands, cmd)
 	}
-	if !await(ctx, func() bool { return !in.queueRefuses(commands) }) {
-		return ctx.Err()
+	for len(commands) > 0 {
+		n := len(commands)
+		for ; in.queueRefuses(commands[:n]); n = (n + 1) / 2 { // the whole batch may exceed the share even of an empty queue
+			if !pace.Sleep(ctx, tick) {
+				return ctx.Err()
+			}
+		}
+		if err := in.order(ctx, commands[:n]); err != nil {
+			return err
+		}
+		commands = commands[n:]
 	}
-	return in.order(ctx, commands)
+	return nil
 }
 
 // order submits imports and waits until they are applied. If the store of retained messages is full, dead letters and copies of the remote
@@ -168,18 +178,3 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 // submitter returns the key under which the fair scheduler queues this owner's imports, as if they came from one client. The key's number
 // counts down from the maximum, so that it differs from the numbers of real clients.
 func (o *owner) submitter() fair.Key { return fair.Key{Client: math.MaxUint64 - o.term} }
-
-// publish submits imports to the stream, and fails if one is not applied.
-func (o *owner) publish(ctx context.Context, imports []replica.Command) error {
-	outcomes, err := o.cfg.Stream.Order(ctx, o.submitter(), imports...)
-	for _, outcome := range outcomes {
-		switch outcome {
-		case replica.Applied, replica.Repeated:
-		case replica.Full:
-			return errNoRoom
-		default:
-			return errDeposed
-		}
-	}
-	return err
-}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/zap"
@@ -85,4 +86,48 @@ func TestAMessageWithoutRoomStopsNoOther(t *testing.T) {
 			t.Errorf("level %d: a fetched message has the properties %q", at, p)
 		}
 	}
+}
+
+// worked is a cluster whose queue "q" is empty again after each batch, as if a worker took its messages.
+type worked struct {
+	*cramped
+	imported []string
+}
+
+var refusingQueue = &replica.SetQueue{Name: "q", Filter: "jobs/#", AtLimit: replica.RefuseNew}
+
+func (w *worked) Order(ctx context.Context, from fair.Key, commands ...replica.Command) ([]replica.Outcome, error) {
+	w.delivered = nil
+	outcomes, err := w.cramped.Order(ctx, from, commands...)
+	w.imported = append(w.imported, w.delivered...)
+	_, _ = w.cramped.Order(ctx, from, &replica.RemoveQueue{Name: "q"}, refusingQueue)
+	return outcomes, err
+}
+
+// Redis and Kafka hand over hundreds of messages at once, whatever their size, and the same ones after every reconnect.
+func TestBatchThatExceedsAQueuesShareArrivesInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limits := replica.DefaultLimits
+		limits.QueuedBytes = 1 << 20
+		w := &worked{cramped: &cramped{machine: replica.New(1, limits), header: replica.Header{Incarnation: 1}}}
+		w.machine.Trust(func(*event.LevelPromise) bool { return true })
+		spec := replica.BridgeSpec{Name: "b", Config: `bridge = [{ name = "b", in = [{ from = "s" }], redis.server = "localhost" }]`}
+		_, _ = w.Order(t.Context(), fair.Key{}, &replica.Rise{Level: level.Shares, Promises: []event.LevelPromise{{Level: level.Shares}}},
+			&replica.SetBridges{Specs: []replica.BridgeSpec{spec}}, &replica.SteerBridge{Name: "b"})
+		b := &Bridges{cfg: Config{Cluster: "c", Stream: w, Node: w, Log: zap.NewNop()}}
+		b.view.Store(w.machine.Bridges())
+		b.runners.Store(new([]*runner))
+		in := &inbox{owner: b.newRunner(b.state("b")).newOwner(b.state("b"), time.Now())}
+		var batch []connector.Incoming
+		var want []string
+		for i := range 256 {
+			m := connector.Message{Topic: fmt.Sprint("jobs/", i), Payload: make([]byte, 8<<10), QoS: 1}
+			batch, want = append(batch, connector.Incoming{Message: m}), append(want, m.Topic)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := in.Take(ctx, batch); err != nil || !slices.Equal(w.imported, want) {
+			t.Errorf("imported %v: %v", w.imported, err)
+		}
+	})
 }
