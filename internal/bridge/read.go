@@ -140,6 +140,7 @@ func (o *owner) appendRecords(records []*connector.Record, index uint64, e *leaf
 			r.Target = o.plan.EventsTo
 		} else {
 			r.Message = connector.Message(*history.Message(item))
+			r.Properties = replica.WithoutInstructions(r.Properties) // earlier releases stored them, and another cluster would obey them
 			// Another cluster's bridge cannot name its cluster in a property if it uses MQTT 3.1.1, so take the name from its client ID.
 			r.Properties = connector.Fetched(r.Properties, connector.ClusterOf(item.ClientID))
 			r.QoS, r.Target = rule.QoSOf(item.QoS), rule.Map(spec.Fields{Topic: item.Topic, Client: item.ClientID})

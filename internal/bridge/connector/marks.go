@@ -110,10 +110,7 @@ func (m *Message) Forwarded(cluster string) (f mqtt.Forwarded, via string) {
 // Identify gives a message an IDMark unless it has one.
 func (m *Message) Identify(id string) {
 	f, _ := mqtt.ParseForward(m.Properties) // the inbox refuses invalid properties
-	for name := range f.UserProperties.All() {
-		if name == IDMark {
-			return
-		}
+	if f.UserProperties.Get(IDMark) == "" {
+		m.Properties = mqtt.UserProperties(m.Properties).Add(IDMark, id)
 	}
-	m.Properties = mqtt.UserProperties(m.Properties).Add(IDMark, id)
 }
