@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/client"
@@ -168,6 +169,30 @@ func TestRetainedMessagesOfAnotherCluster(t *testing.T) {
 	watch(t, here.Addr(0), "#").once("v/same=0", "v/changed=1")
 	retain(t, kit.Dial(t, here.Addr(0), client.Options{}), "v/back=0")
 	echoes.once("v/back=0")
+}
+
+// The bridge notes in the replicated state which topics it asks for before it deletes their values. That note has a size limit.
+func TestLongTopicsDoNotStopDeletions(t *testing.T) {
+	t.Parallel()
+	here, there := embed(t), embed(t)
+	publisher := kit.Dial(t, there.Addr(0), client.Options{})
+	retainAll := func(value string) {
+		for i := range 32 {
+			retain(t, publisher, fmt.Sprintf("v/a/%05000d=%s", i, value), fmt.Sprintf("v/b/%02d%s=%s", i, strings.Repeat("<", 506), value))
+		}
+		retain(t, publisher, "v/gone="+value)
+	}
+	retainAll("0")
+	here.apply(`bridge = [{ name = "b", in = [{ from = "v/#", qos = 0 }], mqtt.url = "mqtt://%s" }]`, there.Addr(0))
+	w := watch(t, here.Addr(0), "#")
+	kit.Await(t, "the copies", func() bool { return len(w.counts()) == 65 })
+	here.Stop(0)
+	retainAll("")
+	here.Restart(0)
+	kit.Await(t, "the deletions", func() bool {
+		retained := here.call(http.MethodGet, "/v1/retained", nil)
+		return !bytes.Contains(retained, []byte("v/gone")) && !bytes.Contains(retained, []byte("v/b/"))
+	})
 }
 
 func TestARuleThatClearsRetainRepeatsNothing(t *testing.T) {

@@ -22,6 +22,8 @@ const (
 	backlogRounds = 20
 	// maxProbes bounds the topics that conn.probe subscribes to at a time. Cloud brokers allow about 50 filters per connection.
 	maxProbes = 32
+	// maxProbeBytes bounds each of these topics, so that all of them fit into the stored session (replica.MaxBridgeNote), even as escaped JSON.
+	maxProbeBytes = 512
 )
 
 // syncRetained fetches the broker's retained messages. A persistent session alone would miss some changes to them during an outage, because
@@ -45,8 +47,8 @@ func (c *conn) syncRetained(ctx context.Context, mirror connector.Mirror) error 
 	var asked []string
 	// If the session still has subscriptions of probe, probing may have ended the last connection, so it is skipped this time.
 	if !slices.ContainsFunc(strays, func(from connector.From) bool { return from.QoS == probeMark }) {
-		granted := c.session.Filters
-		for names := range slices.Chunk(slices.DeleteFunc(mirror.Unconfirmed(), func(name string) bool { return match(granted, name) < 0 }), maxProbes) {
+		skip := func(name string) bool { return len(name) > maxProbeBytes || match(c.session.Filters, name) < 0 }
+		for names := range slices.Chunk(slices.DeleteFunc(mirror.Unconfirmed(), skip), maxProbes) {
 			answered, err := c.probe(ctx, names)
 			if err != nil {
 				return err
