@@ -43,12 +43,8 @@ func (s *Store) Authenticate(ctx context.Context, from netip.Addr, name string, 
 	if u == nil || name == users.Everyone {
 		return nil, ErrUnknown
 	}
-	a := s.account(u)
-	var h *passwords.Hash
-	if a != nil {
-		h = a.hash
-	}
-	leave, err := s.config.Passwords.Check(ctx, from, u.name, h, h != nil, password)
+	a := cmp.Or(s.account(u), &account{})
+	leave, err := s.config.Passwords.Check(ctx, from, u.name, a.hash, a.hash != nil, password)
 	if err != nil {
 		return nil, err
 	}
@@ -101,10 +97,8 @@ func (l *Login) Stands() bool {
 func (l *Login) rules(string) *users.Rules {
 	s := l.store
 	a := s.account(l.user)
-	if a != nil && !a.Superuser && a.rules == nil {
-		if everyone := s.everyone.Load(); everyone != nil {
-			a = s.account(everyone)
-		}
+	if everyone := s.everyone.Load(); everyone != nil && a != nil && !a.Superuser && a.rules == nil {
+		a = s.account(everyone)
 	}
 	switch {
 	case a == nil:

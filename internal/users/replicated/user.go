@@ -102,11 +102,7 @@ func (s *Store) List(after string) (page []Listed, more bool) {
 		if bytes += len(r.entry.Value); len(page) == pageUsers || bytes > pageBytes {
 			return page, true
 		}
-		listed := Listed{Name: u.name}
-		if a := s.account(u); a != nil {
-			listed.User = a.User
-		}
-		page = append(page, listed)
+		page = append(page, Listed{u.name, cmp.Or(s.account(u), &account{}).User})
 	}
 	return page, false
 }
