@@ -116,22 +116,23 @@ func (a *acl) rules(v Version, user, client string) []users.Rule {
 	for _, r := range slices.Concat(own.denied, own.allowed) {
 		add(r, r.Filter)
 	}
-	if strings.ContainsAny(user+client, "+#") && len(a.patterns.denied)+len(a.patterns.allowed) > 0 {
-		return append(list, denyAll) // such names could widen a pattern
-	}
+	widens := strings.ContainsAny(user+client, "+#") // such names could widen a pattern, so only the denials apply
 	names := strings.NewReplacer("%c", client, "%u", user)
 	for _, r := range slices.Concat(a.patterns.denied, a.patterns.allowed) {
-		if r.Allow && v == Version21 && !fillsWholeLevels(r.Filter, user, client) {
+		if r.Allow && (widens || v == Version21 && !fillsWholeLevels(r.Filter, user, client)) {
 			continue
 		}
 		if user != "" || !strings.Contains(r.Filter, "%u") {
 			add(r, names.Replace(r.Filter))
 		}
 	}
+	if widens && len(a.patterns.denied)+len(a.patterns.allowed) > 0 {
+		return append(list, denyAll)
+	}
 	return list
 }
 
-// denyAll ends a list whose remaining rules cannot be applied safely. It denies everything else, even if the configured default is allow.
+// denyAll ends a list whose remaining rules cannot be applied safely. It denies all that # matches, even if the default is allow.
 var denyAll = users.Rule{Publish: true, Subscribe: true, Filter: "#"}
 
 // fillsWholeLevels reports whether each placeholder of a pattern is a whole topic level, and is replaced by a name that is one level.

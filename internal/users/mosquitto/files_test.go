@@ -138,13 +138,13 @@ func TestNoNameGetsAroundAPattern(t *testing.T) {
 	dir := t.TempDir()
 	passwords, acl := filepath.Join(dir, "passwords"), filepath.Join(dir, "acl")
 	write(t, passwords, "")
-	write(t, acl, "pattern deny a/%c/#\npattern deny b\n")
+	write(t, acl, "pattern deny a/%c/#\npattern deny b\npattern deny $aws/#\n")
 	f, err := mosquitto.Open(passwords, acl, "", zap.NewNop())
 	if err != nil {
 		t.Fatal(err)
 	}
 	deep := strings.Repeat("c/", topic.MaxLevels-2) + "c"
-	for client, name := range map[string]string{"c+": "b", deep: "a/" + deep} {
+	for client, name := range map[string]string{"c+": "b", "c#": "$aws/things", deep: "a/" + deep} {
 		list, _ := f.Rules("ann", client)
 		if rules, err := users.NewRules(list, true); err != nil || rules.MayPublish("ann", client, name, 0, false) {
 			t.Errorf("client %.10q may publish to %.10q: %v", client, name, err)
