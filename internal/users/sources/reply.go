@@ -100,7 +100,7 @@ type profile struct {
 func (p *profile) addTo(g *Grant, l *Login) error {
 	who := &subject{Login: l, user: g.User}
 	who.attributes, _ = p.Attributes.(map[string]any)
-	who.client, _ = p.ClientID.(string)
+	who.client, _ = textOf(p.ClientID)
 	who.zone, _ = p.Zone.(string)
 	text, _ := textOf(p.Superuser)
 	g.Superuser = text == "true" || isPositive(text) // any other value means false, as in EMQX

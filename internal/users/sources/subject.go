@@ -35,6 +35,7 @@ func (s *subject) fill(filter string) (string, error) {
 	if strings.Contains(placeholder.ReplaceAllString(filter, "_"), "${") {
 		return "", errors.New("a placeholder has no closing }")
 	}
+	filter = strings.ReplaceAll(filter, "%c", "${clientid}") // so that the source's client id replaces both spellings
 	filled := placeholder.ReplaceAllStringFunc(filter, func(written string) string {
 		name := strings.TrimPrefix(written[2:len(written)-1], ".")
 		switch {
