@@ -176,7 +176,7 @@ func (i *instance) askSources(ctx context.Context, a *broker.Attempt) (*broker.G
 	}
 	g, err := i.sources.Authenticate(ctx, &sources.Login{
 		ClientID: a.ID, User: a.User, Certified: a.Certified, Address: a.Address, Password: a.Password,
-		Verify: i.users.Verify, Cluster: i.clusterUsers,
+		NeedsUser: a.Method != "", Verify: i.users.Verify, Cluster: i.clusterUsers,
 	}, i.users.Knows)
 	switch {
 	case errors.Is(err, sources.ErrUnknown):

@@ -77,10 +77,10 @@ func (m *managed) status() Status {
 	return s
 }
 
-// ignores reports whether the source must be skipped, because the login is anonymous and the source admits no anonymous clients.
+// ignores reports whether the source must be skipped, because it could only admit the client as anonymous, and must not.
 func (m *managed) ignores(l *Login) bool {
 	a, ok := m.source.(*mosquittoSource)
-	return l.User == "" && len(l.Password) == 0 && (!ok || !a.anonymous)
+	return l.User == "" && (ok && l.NeedsUser || len(l.Password) == 0 && (!ok || !a.anonymous))
 }
 
 // ask returns the source's answer, from the cache if possible. The error is ErrWrong, or says why there is no answer.

@@ -63,6 +63,7 @@ type Login struct {
 	ClientID  string
 	User      string // "" if the client sent no user name
 	Certified bool   // User comes from a client certificate
+	NeedsUser bool   // the login must not be anonymous, since the client has named an authentication method
 	Address   netip.Addr
 	Password  []byte
 	// Verify checks the password against a hash; see users.Store.Verify.
