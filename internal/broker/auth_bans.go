@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
@@ -98,7 +99,7 @@ func (d *dispatcher) closeBanned() {
 }
 
 func (b *Broker) isBanned(c *client) bool {
-	if b.bans.Matches(c.id, c.user, c.address) {
+	if b.bans.Matches(c.id, c.user, c.address) || b.bans.Matches("", users.Normal(c.user), c.address) { // a user can log in with any spelling
 		return true
 	}
 	// The log shows a pseudonym in place of a user name that may be secret, so an operator may have banned the user by that pseudonym.

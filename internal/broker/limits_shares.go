@@ -10,6 +10,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
@@ -124,7 +125,7 @@ func (b *Broker) limitsOf(user string, granted UserLimits) *UserLimits {
 // the node.
 func (h *handshake) openQuota() error {
 	c, b := h.client, h.client.broker
-	user := replica.Holder{Kind: replica.UserHolder, Name: c.user}
+	user := replica.Holder{Kind: replica.UserHolder, Name: users.Normal(c.user)}
 	if c.program != nil {
 		user.Kind = replica.OperatorHolder
 	}

@@ -52,3 +52,18 @@ func TestAUserInTwoSpellingsIsAnError(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAnotherSpellingEvadesNoDenial(t *testing.T) {
+	r, err := NewRules([]Rule{{Filter: "reviews/%u"}, {Allow: true, Publish: true, Subscribe: true, Filter: "reviews/+"}}, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]bool{composed: false, decomposed: false, "ann": true} {
+		if about := "reviews/" + name; r.MayPublish(decomposed, "c", about, 0, false) != want || r.MayReceive(decomposed, "c", about) != want {
+			t.Errorf("%+q: want %v", about, want)
+		}
+	}
+	if _, all := r.MayRead(decomposed, "c", "reviews/+", 0); all {
+		t.Error("deliveries would not be checked")
+	}
+}

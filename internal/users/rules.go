@@ -142,14 +142,16 @@ func (c *check) resolve(who names) (string, names, bool) {
 }
 
 // covers reports whether the check's filter matches all topics that the given filter matches, for a client with these names.
-func (c *check) covers(who names, filter string) bool {
-	own, who, applies := c.resolve(who)
-	return applies && who.covers(own, filter)
-}
+func (c *check) covers(who names, filter string) bool { return c.matches(names.covers, who, filter) }
 
-func (c *check) overlaps(who names, filter string) bool {
-	own, who, applies := c.resolve(who)
-	return applies && who.overlaps(own, filter)
+// matches compares the check's filter with another. A denial also tries the user name in normal form, since any spelling logs in.
+func (c *check) matches(compare func(who names, own, other string) bool, who names, filter string) bool {
+	own, filled, applies := c.resolve(who)
+	if found := applies && compare(filled, own, filter); found || c.allow || !strings.Contains(c.filter, "%u") {
+		return found
+	}
+	normal := names{Normal(who.user), who.client}
+	return normal != who && c.matches(compare, normal, filter)
 }
 
 // MayPublish reports whether the client may publish to the topic. An anonymous client's user is "".
@@ -195,7 +197,7 @@ func (r *Rules) reading(who names, filter string, in cases) (allowed, denied *ch
 		case c.exact || c.covers(who, filter):
 			note(c)
 			return allowed, denied
-		case c.overlaps(who, filter):
+		case c.matches(names.overlaps, who, filter):
 			note(c)
 		}
 	}
@@ -275,7 +277,7 @@ func (r *Rules) receiptRule(who names, request string, in cases) *check {
 		if c.cases&in == 0 || !strings.HasPrefix(c.filter, topic.ReceiptPrefix) || c.exact && c.filter != request {
 			continue
 		}
-		if c.filter = normalizePosition(c.filter); c.covers(who, request) || !c.allow && c.overlaps(who, request) {
+		if c.filter = normalizePosition(c.filter); c.covers(who, request) || !c.allow && c.matches(names.overlaps, who, request) {
 			return &r.subscribe[i]
 		}
 	}

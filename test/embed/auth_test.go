@@ -232,3 +232,38 @@ func TestAMethodOfOnesOwn(t *testing.T) {
 	connectBy(t, dial(), "OAUTH2-JWT", says("token"), mqtt.Banned)
 	byScram(t, dial(), "ann", "x", mqtt.Banned)
 }
+
+// A Mosquitto source with allow-anonymous admits every client without a user name, whatever its password is.
+func TestATokenNeverLeadsToAnAnonymousLogin(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "acl": map[string]any{"all": []string{"own"}}}).
+		SignedString([]byte(doorKey))
+	kit.Must(t, err)
+	s, _ := run(t, foxmq.Options{Dir: dir, SourcesFile: put(t, dir, "foxmq.toml", fmt.Sprintf(
+		"[[source]]\ntype = 'mosquitto'\npassword-file = '%s'\nallow-anonymous = true\n[[source]]\ntype = 'jwt'\nsecret = { file = '%s' }\n",
+		put(t, dir, "passwords", ""), put(t, dir, "hmac", doorKey)))})
+	ready(t, s)
+	dial := func() net.Conn {
+		conn, err := s.Dial(kit.Context(t))
+		kit.Must(t, err)
+		return conn
+	}
+	if c := connectBy(t, dial(), "OAUTH2-JWT", says(token), mqtt.Success); !c.subscribes("own") || c.subscribes("other") {
+		t.Error("the rules are not those of the token")
+	}
+	connectBy(t, dial(), "OAUTH2-JWT", says("forged"), mqtt.BadUserNameOrPassword)
+	connectBy(t, dial(), "OAUTH2-JWT", says(""), mqtt.BadUserNameOrPassword)
+	enter(t, dial(), "guest", "", "", mqtt.Success)
+}
+
+func TestAnotherSpellingEvadesNoBanOrLimit(t *testing.T) {
+	t.Parallel()
+	const name, respelled = "Kim", "\u212aim" // in Unicode's normal form, the Kelvin sign is a K
+	secret, hash := users.NewSecret()
+	d := newDoor(t, users.Record(name, hash)+"max-connections = 1\n")
+	enter(t, d.dial("mqtt", "192.0.2.1"), "1", name, secret, mqtt.Success)
+	enter(t, d.dial("mqtt", "192.0.2.1"), "2", respelled, secret, mqtt.QuotaExceeded)
+	d.admin("POST", "/v1/bans", `{"kind": "user", "value": "Kim"}`)
+	enter(t, d.dial("mqtt", "192.0.2.1"), "3", respelled, secret, mqtt.Banned)
+}
