@@ -157,11 +157,14 @@ func followRestore(store *history.Store, from *replica.Start, seen string) error
 	if err != nil || from.Index < 2 {
 		return nil
 	}
-	last := store.Last()
-	switch before, err := store.Entry(min(from.Index-1, last)); {
+	last, read := store.Last(), from.Index-1 // read is the last index of which the client has seen anything
+	if from.Number > 0 {
+		read++
+	}
+	switch before, err := store.Entry(min(read, last)); {
 	case err == nil && orderTime(before.Time).After(at):
 		*from = startAt(at.Add(time.Nanosecond))
-	case from.Index-1 > last: // the position is ahead of this node, which cannot tell whether it lags or was restored
+	case read > last: // the position is ahead of this node, which cannot tell whether it lags or was restored
 		return errLagging
 	}
 	return nil

@@ -1,0 +1,34 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/history"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// The backup ends at index 2. The restored cluster uses index 3 again, and may publish wills there.
+func TestResumingAtTheFirstIndexAfterABackup(t *testing.T) {
+	m, store := replica.New(1, replica.DefaultLimits), history.Open(history.Config{Dir: t.TempDir(), Size: 1 << 20})
+	store.Resume(m)
+	for _, at := range []int64{1, 2, 9} {
+		var r replica.Result
+		m.Apply(at*second, 0, (&replica.Tick{}).Append(replica.Header{Incarnation: 1, Number: m.Index()}.Append(nil)), &r)
+		store.Append(m, &r)
+	}
+	for name, c := range map[string]struct {
+		from replica.Start
+		seen int64
+		want replica.Start
+	}{
+		"after the backup's last message":    {replica.Start{Index: 2, Number: 1}, 2, replica.Start{Index: 2, Number: 1}},
+		"after progress to the backup's end": {replica.Start{Index: 3}, 2, replica.Start{Index: 3}},
+		"after a message that was undone":    {replica.Start{Index: 3, Number: 1}, 3, replica.Start{Index: 1, Time: 3*second + 1}},
+		"after a message of the new stream":  {replica.Start{Index: 3, Number: 1}, 9, replica.Start{Index: 3, Number: 1}},
+	} {
+		if err := followRestore(store, &c.from, orderTime(c.seen*second).Format(time.RFC3339Nano)); err != nil || c.from != c.want {
+			t.Errorf("%s: begins at %+v, want %+v: %v", name, c.from, c.want, err)
+		}
+	}
+}
