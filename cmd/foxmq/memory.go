@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
@@ -100,6 +101,7 @@ func limitGarbage(ctx context.Context) {
 			debug.SetGCPercent(percent)
 		}
 		if release {
+			runtime.GC() // a sync.Pool keeps its unused buffers until the second collection
 			debug.FreeOSMemory()
 		}
 	}
