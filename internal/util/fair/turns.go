@@ -14,6 +14,7 @@ type Turns struct {
 	length int64        // amount of work (see Turn.Spend) after which a turn should end if other goroutines wait
 	free   atomic.Int64 // free turns
 	wanted atomic.Int64 // number of goroutines that wait or are about to wait; changed with mu held
+	spare  sync.Pool    // unused channels for waiting, so that idle clients keep none
 
 	mu      sync.Mutex
 	waiting *Queue[chan struct{}] // one channel of capacity 1 for each waiting goroutine; guarded by mu
@@ -22,7 +23,7 @@ type Turns struct {
 
 // NewTurns allows n turns at a time. The argument length is the work (see Spend) after which a turn should end if other goroutines wait.
 func NewTurns(n int, length int64) *Turns {
-	t := &Turns{length: length, waiting: NewQueue[chan struct{}](length)}
+	t := &Turns{length: length, waiting: NewQueue[chan struct{}](length), spare: sync.Pool{New: func() any { return make(chan struct{}, 1) }}}
 	t.free.Store(int64(n))
 	return t
 }
@@ -65,8 +66,7 @@ type Turn struct {
 	of    *Turns
 	who   Key
 	taken bool
-	work  int64         // work done in this turn; Due resets it while nobody waits
-	ready chan struct{} // signals that the turn was granted; nil until the first wait
+	work  int64 // work done in this turn; Due resets it while nobody waits
 }
 
 // SetUser changes the user of the client's Key.
@@ -94,17 +94,16 @@ func (t *Turn) Take() {
 // wait queues for a turn. No wake-up is lost: a goroutine that ends its turn meanwhile either sees that Turns.wanted is above 0 and calls
 // Turns.give, or has freed its turn before wait itself calls Turns.give.
 func (t *Turn) wait() {
-	if t.ready == nil {
-		t.ready = make(chan struct{}, 1)
-	}
 	all := t.of
+	ready := all.spare.Get().(chan struct{})
 	all.mu.Lock()
 	all.wanted.Add(1)
-	all.waiting.Push(t.who, t.ready, 0)
+	all.waiting.Push(t.who, ready, 0)
 	all.waits++
 	all.give()
 	all.mu.Unlock()
-	<-t.ready
+	<-ready
+	all.spare.Put(ready)
 }
 
 // Spend records an amount of work done in this turn, in the same unit as the length given to NewTurns.
