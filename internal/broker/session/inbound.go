@@ -7,7 +7,6 @@ var ErrReceiveMaximum = errors.New("receive maximum exceeded")
 
 // inbound tracks messages from the client. A message counts against the Receive Maximum until its PUBACK (QoS 1) or PUBCOMP (QoS 2).
 type inbound struct {
-	maximum  int // 0: no limit
 	atLeast1 int // messages at QoS 1 awaiting PUBACK
 	pending2 int // messages at QoS 2 awaiting PUBREC
 	// exactly2 has the packet identifiers of messages at QoS 2 that wait for PUBREL. The value is true once PUBREC was sent.
@@ -33,7 +32,7 @@ func (s *Session[M]) Receive(id uint16, qos byte) (Arrival, error) {
 		}
 		return Pending, nil
 	}
-	if in.maximum > 0 && in.atLeast1+len(in.exactly2) >= in.maximum {
+	if s.limits.Receive > 0 && in.atLeast1+len(in.exactly2) >= s.limits.Receive {
 		return 0, ErrReceiveMaximum
 	}
 	if qos == 1 {

@@ -31,7 +31,7 @@ func (s *Session[M]) PubRec(id uint16, refused bool) (Receipt, error) {
 		return Done, nil
 	case *state == awaitsComp:
 		return Release, nil
-	case s.out.persistent:
+	case s.out.persistent():
 		*state = awaitsOrder
 		s.report.Received = append(s.report.Received, s.out.flights.number(id))
 		return Record, nil
@@ -96,7 +96,7 @@ func (s *Session[M]) blockedByReport() bool {
 // Reported records that a report has been ordered: the packet identifiers of its completed messages are free, and messages that
 // waited for it may be sent. It returns the identifiers for which to send PUBREL, in the order of Report.Received.
 func (s *Session[M]) Reported(r Report) (release []uint16) {
-	if !s.out.persistent {
+	if !s.out.persistent() {
 		return nil
 	}
 	for _, number := range r.Received {

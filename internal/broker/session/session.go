@@ -37,27 +37,23 @@ type Session[M any] struct {
 	bytes  int // total size of the entries that count towards the limits
 	extra  int // entries in queue that are Free and not Numbered
 	front  []Entry[M]
-	paused bool // Pop returns nothing; set by Pause, cleared by Prepend
 
 	out      window
 	unsent   uint64 // in a persistent session, no delivery from this number on has been sent
 	report   Report
+	paused   bool // Pop returns nothing; set by Pause, cleared by Prepend
 	urgent   bool // the next Report lists skipped messages, which block the queue until it is ordered
 	isWorker bool // the client takes jobs from work queues; set by Work
 	in       inbound
 }
 
 // New returns the state of a new local session.
-func New[M any](limits Limits) *Session[M] {
-	return &Session[M]{limits: limits, out: window{limit: limits.Send}, in: inbound{maximum: limits.Receive}}
-}
+func New[M any](limits Limits) *Session[M] { return &Session[M]{limits: limits} }
 
 // NewPersistent returns the state of a persistent session on a new connection. The argument unsent is the first delivery number that
 // earlier connections have not sent. The caller must first Push the deliveries that those connections left unfinished.
 func NewPersistent[M any](limits Limits, unsent uint64) *Session[M] {
-	s := New[M](limits)
-	s.out.persistent, s.unsent = true, unsent
-	return s
+	return &Session[M]{limits: limits, out: window{flights: &flights{}}, unsent: unsent}
 }
 
 // Unsent returns the number from which no delivery of a persistent session has been sent, on this connection or earlier.
@@ -181,7 +177,7 @@ func (s *Session[M]) Pop(now int64, sending *Sending[M]) bool {
 		}
 	case head.Numbered:
 		s.out.skip(head.Number)
-		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.persistent
+		s.report.Done, s.urgent = append(s.report.Done, head.Number), s.out.persistent()
 	}
 	if s.isWorker && head.Numbered {
 		s.popped(head)
@@ -205,7 +201,7 @@ func (s *Session[M]) Ready(now int64) bool {
 	if head.Received { // PUBREL is not limited by the receive maximum [MQTT-3.3.4-10]
 		return s.out.skipped == 0 && s.out.covers(head.Number)
 	}
-	return s.out.skipped == 0 && (head.QoS == 0 || !s.out.full(head.Number))
+	return s.out.skipped == 0 && (head.QoS == 0 || s.out.used < s.limits.Send && s.out.covers(head.Number))
 }
 
 func (e *Entry[M]) unsendable(now int64) bool { return e.Withheld || e.expired(now) }

@@ -41,29 +41,24 @@ func begin[M any](e *Entry[M]) progress {
 // window has the messages in flight to the client. A local session takes packet identifiers from a table (the type cells); a persistent one
 // derives them from delivery numbers.
 type window struct {
-	limit      int
-	used       int
-	cells      cells             // for a local session
-	numbers    map[uint16]uint64 // for a local session: delivery numbers by packet identifier, for messages that have one
-	flights    flights           // for a persistent session
-	skipped    int               // messages in flights that were skipped instead of sent
-	persistent bool
+	used    int
+	cells   cells             // for a local session
+	numbers map[uint16]uint64 // for a local session: delivery numbers by packet identifier, for messages that have one
+	flights *flights          // nil in a local session
+	skipped int               // messages in flights that were skipped instead of sent
 }
 
-// full reports whether a message must wait. The delivery number matters only in a persistent session.
-func (w *window) full(number uint64) bool {
-	return w.used >= w.limit || !w.covers(number)
-}
+func (w *window) persistent() bool { return w.flights != nil }
 
 // covers reports whether a message with this delivery number can get a unique packet identifier now.
-func (w *window) covers(number uint64) bool { return !w.persistent || w.flights.covers(number) }
+func (w *window) covers(number uint64) bool { return !w.persistent() || w.flights.covers(number) }
 
 // released reports whether no message at QoS 2 waits for its PUBREL to be sent.
 func (w *window) released() bool {
 	if w.used == 0 {
 		return true
 	}
-	for i := range w.flights.list.Len() {
+	for i := range w.flights.len() {
 		if state := w.flights.list.At(i).state; state == awaitsRec || state == awaitsOrder {
 			return false
 		}
@@ -74,7 +69,7 @@ func (w *window) released() bool {
 // open assigns a packet identifier to a message. The window must not be full.
 func (w *window) open(number uint64, numbered bool, state progress) (id uint16) {
 	w.used++
-	if w.persistent {
+	if w.persistent() {
 		w.flights.push(number, state)
 		return PacketID(number)
 	}
@@ -90,7 +85,7 @@ func (w *window) open(number uint64, numbered bool, state progress) (id uint16) 
 
 // skip records that the message with this delivery number will not be sent.
 func (w *window) skip(number uint64) {
-	if w.persistent {
+	if w.persistent() {
 		w.flights.push(number, skipped)
 		w.skipped++
 	}
@@ -106,7 +101,7 @@ func (w *window) remove(number uint64) {
 // close completes a message returned by find, and returns its delivery number if it has one.
 func (w *window) close(id uint16, state *progress) (number uint64, numbered bool) {
 	w.used--
-	if w.persistent {
+	if w.persistent() {
 		*state = finished
 		return w.flights.number(id), true
 	}
@@ -119,7 +114,7 @@ func (w *window) close(id uint16, state *progress) (number uint64, numbered bool
 // find returns the state of the message with a packet identifier, or ErrUnknownID if no such message is in flight.
 func (w *window) find(id uint16) (*progress, error) {
 	found := w.cells.find(id)
-	if w.persistent {
+	if w.persistent() {
 		found = w.flights.find(id)
 	}
 	if found == nil || *found == idle || *found >= finished {
