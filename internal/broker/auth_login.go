@@ -191,8 +191,12 @@ func (c *client) callLoginHook(hook func(context.Context, *Attempt) (*Grant, err
 	if hook == nil {
 		return nil, ErrPass
 	}
+	parent := c.ctx
+	if !c.served {
+		parent = c.handshake.ctx
+	}
 	var grant *Grant
-	err := c.newCall(timeout).RunBlocking(func(ctx context.Context) (err error) {
+	err := c.newCall(parent, timeout).RunBlocking(func(ctx context.Context) (err error) {
 		grant, err = hook(ctx, a)
 		return err
 	})

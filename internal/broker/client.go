@@ -14,11 +14,9 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/hookcall"
 	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/broker/quota"
-	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
-	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // phase is the state of a connection.
@@ -63,13 +61,14 @@ type client struct {
 	mayExtendSession bool        // CONNECT asked for a session expiry above 0, so DISCONNECT may set one
 	endMatters       bool        // the client has a will, or a session that may outlive the connection
 	askedKeepAlive   uint16      // seconds, as in CONNECT
+	sendMaximum      uint16      // how many messages may be in flight to the client
 	endWaiter        *endWaiter  // set if endMatters
-	limits           session.Limits
 
 	info     *ClientInfo // passed to hooks; nil if there are none
 	observer *observer   // nil if no hook observes the client
 
 	announced       atomic.Bool // the CONNECT has been submitted to the cluster for ordering, or will be
+	endSubmitted    atomic.Bool // the command that reports the connection's end is submitted, or is not needed
 	endedInStream   atomic.Bool // the state machine has ended the connection
 	gapless         atomic.Bool // the client reads the history and must miss nothing: a full queue disconnects it, even at QoS 0
 	isWorker        atomic.Bool // the client has received jobs from a work queue
@@ -82,7 +81,6 @@ type client struct {
 	dropped        atomic.Uint64 // messages that were dropped because the client's queue was full
 
 	helpers sync.WaitGroup // the client's goroutines other than the reader
-	ended   chan struct{}  // closed when the command that reports the connection's end is submitted, or is not needed
 
 	outbox    outbox
 	handshake handshake
@@ -97,7 +95,8 @@ type client struct {
 
 func newClient(b *Broker, conn net.Conn) *client {
 	c := &client{broker: b, conn: conn, address: addressOf(conn), number: b.numbers.Add(1), since: b.elapsed(), initialLimits: b.limits.Load()}
-	c.handshake.admitted, c.publisher.caughtUp, c.ended = make(chan struct{}), pace.NewSignal(), make(chan struct{})
+	c.handshake.admission = &admission{admitted: make(chan struct{})}
+	c.handshake.ctx, c.handshake.cancel = context.WithCancel(context.Background())
 	c.handshake.client, c.publisher.client, c.releaser.client = c, c, c
 	c.publisher.publish.Connection = c.number
 	c.outbox.client, c.outbox.change.L = c, &c.outbox.mu
@@ -130,6 +129,7 @@ func (c *client) serve() {
 func (c *client) Resume() {
 	err := c.receive()
 	for ; errors.Is(err, netio.ErrSilent); err = c.receive() {
+		c.outbox.releaseControl()
 		if c.broker.arrivals.Rest(&c.source) {
 			return
 		}

@@ -60,6 +60,8 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 		o.report()
 		o.unsent = o.session.Unsent()
 		o.abandon(o.session)
+	} else {
+		o.client.handshake.cancel()
 	}
 	o.phase = closing
 	o.session = nil
@@ -92,7 +94,7 @@ func (c *client) end(err error) {
 	if !c.submitEnd(sendsWill(err)) && c.endMatters {
 		close(c.endWaiter.ordered)
 	}
-	close(c.ended)
+	c.endSubmitted.Store(true)
 	c.broker.removeClient(c)
 	c.helpers.Wait()
 }

@@ -1,12 +1,14 @@
 package broker
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"time"
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/broker/alias"
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
@@ -24,25 +26,27 @@ var errRefused = errors.New("connect refused")
 // handshake handles CONNECT. Until the CONNECT is submitted, its fields belong to the goroutine that reads the connection. From then until
 // the client is admitted (CONNACK is queued), they belong to the goroutine that applies ordered commands.
 type handshake struct {
-	client   *client
-	admitted chan struct{} // closed when the client becomes connected
+	client     *client
+	*admission // nil once the reader has seen that the client is admitted
 
-	connectKey  fair.Key      // the streamKey of the client's older connection, if any, to order CONNECT after its commands
-	clean       bool          // CONNECT has Clean Start
-	nameIsToken bool          // copied from Grant.NameIsToken
-	trusted     bool          // an access rule has let the client in without a password; constant after handshake.check
-	userSecrecy secrecy       // whether the user name must be hidden; constant after handshake.check
-	idSecrecy   secrecy       // whether the client id must be hidden; constant after handshake.check
-	granted     UserLimits    // the limits that a login hook has set
-	will        *checkedWill  // nil once orderConnect has put it into the Connect command
-	connack     *mqtt.Connack // the CONNACK to send on success; nil once the client is admitted
-	reference   string        // the Server Reference for a redirected client
+	connectKey  fair.Key // the streamKey of the client's older connection, if any, to order CONNECT after its commands
+	clean       bool     // CONNECT has Clean Start
+	nameIsToken bool     // copied from Grant.NameIsToken
+	trusted     bool     // an access rule has let the client in without a password; constant after handshake.check
+	userSecrecy secrecy  // whether the user name must be hidden; constant after handshake.check
+	idSecrecy   secrecy  // whether the client id must be hidden; constant after handshake.check
 }
 
-// checkedWill is a will that has passed all checks.
-type checkedWill struct {
-	message      *replica.Message
-	instructions *replica.Instructions
+// admission is the part of a handshake that a connected client no longer needs.
+type admission struct {
+	ctx       context.Context // used instead of client.ctx, which would keep the channel and the map that waiting allocates
+	cancel    context.CancelFunc
+	admitted  chan struct{} // closed when the client becomes connected
+	granted   UserLimits    // the limits that a login hook has set
+	limits    session.Limits
+	command   replica.Connect // has the will once that has passed all checks
+	connack   *mqtt.Connack   // the CONNACK to send on success
+	reference string          // the Server Reference for a redirected client
 }
 
 // run admits the client, or refuses it and returns an error.
@@ -73,6 +77,7 @@ func (h *handshake) run() error {
 	if err := h.orderConnect(p); err != nil {
 		return err
 	}
+	h.admission = nil
 	c.recheckLogin()
 	if c.checkDeliveries.Load() {
 		c.leaveGroups()
@@ -166,7 +171,7 @@ func (h *handshake) checkWill(p *mqtt.Connect) error {
 		return err
 	}
 	m.Detach() // from the CONNECT, which may be far longer, and is no longer counted after the login
-	h.will = &checkedWill{m, in.instructions()}
+	h.command.Will, h.command.WillInstructions, h.command.WillDelay = m, in.instructions(), w.Delay
 	if in == nil {
 		return nil
 	}
@@ -243,16 +248,15 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	c.keepAlive, c.askedKeepAlive = keepAlive, p.KeepAlive
 	// The client may be silent for one and a half times the keep alive [MQTT-3.1.2-22].
 	c.source.SetIdleTimeout(time.Duration(keepAlive) * 1500 * time.Millisecond)
-	c.limits = session.Limits{
-		Send:          config.SendMaximum,
-		QueueMessages: config.MaxQueuedMessages,
-		QueueBytes:    config.MaxQueuedBytes,
-	}
+	h.limits = session.Limits{Send: config.SendMaximum, QueueMessages: config.MaxQueuedMessages, QueueBytes: config.MaxQueuedBytes}
 	if c.version == mqtt.V5 {
-		c.limits.Send = min(c.limits.Send, int(p.ReceiveMaximum))
-		c.limits.Receive = config.MaxInflight
+		h.limits.Send = min(h.limits.Send, int(p.ReceiveMaximum))
+		h.limits.Receive = config.MaxInflight
 	}
-	c.outbox.aliases.Max = min(int(p.TopicAliasMaximum), config.MaxTopicAliases)
+	c.sendMaximum = uint16(h.limits.Send)
+	if most := min(int(p.TopicAliasMaximum), config.MaxTopicAliases); most > 0 {
+		c.outbox.aliases = &alias.Table{Max: most}
+	}
 	h.clean, c.expiry, c.mayExtendSession = p.CleanStart, h.grantedExpiry(p), p.SessionExpiry > 0
 	if c.endMatters = p.Will != nil || c.expiry > 0; c.endMatters {
 		c.endWaiter = &endWaiter{ordered: make(chan struct{})}

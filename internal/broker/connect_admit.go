@@ -18,15 +18,12 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 	if p.ClientID != "" && !c.broker.config.Alone() {
 		h.awaitElsewhere()
 	}
-	cmd := &replica.Connect{Connection: c.number, ClientID: c.id, Clean: h.clean, Expiry: c.expiry}
+	cmd := &h.command
+	cmd.Connection, cmd.ClientID, cmd.Clean, cmd.Expiry = c.number, c.id, h.clean, c.expiry
 	if c.broker.config.NamesUsers() && len(c.shownUser()) <= replica.MaxUser {
 		cmd.User = c.shownUser()
 	}
 	cmd.Bound = c.broker.config.BindClientIDs && c.broker.hasShares()
-	if p.Will != nil {
-		cmd.Will, cmd.WillInstructions, cmd.WillDelay = h.will.message, h.will.instructions, p.Will.Delay
-		h.will = nil
-	}
 	h.submitConnect(cmd)
 	return h.awaitAdmission(cmd)
 }
@@ -63,13 +60,13 @@ func willMessage(w *mqtt.Will) *replica.Message {
 func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 	c := h.client
 	timeout, poll := time.After(c.broker.config.ConnectTimeout), time.Tick(quorumPoll)
-	for c.ctx.Err() == nil && !pace.Closed(h.admitted) {
+	for h.ctx.Err() == nil && !pace.Closed(h.admitted) {
 		if c.expiry == 0 && c.broker.config.State.Stalled() && h.startClean(cmd) {
 			c.broker.admitUnordered(c, cmd)
 		}
 		select {
 		case <-h.admitted:
-		case <-c.ctx.Done():
+		case <-h.ctx.Done():
 		case <-poll:
 		case <-timeout:
 			if !pace.Closed(h.admitted) {
@@ -111,10 +108,10 @@ func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing
 		return false
 	}
 	o.phase = connected
-	o.session = session.New[outgoing](c.limits)
+	o.session = session.New[outgoing](c.handshake.limits)
 	if stored != nil {
 		c.persistent, c.handshake.connack.SessionPresent = true, stored.Present
-		o.session = session.NewPersistent[outgoing](c.limits, stored.Offered)
+		o.session = session.NewPersistent[outgoing](c.handshake.limits, stored.Offered)
 		for _, e := range resumed {
 			o.session.Push(e)
 		}
@@ -124,7 +121,6 @@ func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing
 	}
 	c.announceLevel(c.handshake.connack)
 	o.control = c.handshake.connack.Append(o.control, c.version)
-	c.handshake.connack = nil
 	o.wakeWriter()
 	close(c.handshake.admitted)
 	return true

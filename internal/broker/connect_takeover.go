@@ -25,13 +25,11 @@ func (h *handshake) awaitOldConnection() {
 	}
 	h.connectKey = old.streamKey
 	grace, look := time.After(oldConnectionGrace), time.Tick(time.Millisecond)
-	for !old.source.Silent() && (old.source.Pollable() || old.endMatters) {
+	for !old.endSubmitted.Load() && !old.source.Silent() && (old.source.Pollable() || old.endMatters) {
 		select {
-		case <-old.ended:
-			return
 		case <-grace:
 			return
-		case <-c.ctx.Done():
+		case <-h.ctx.Done():
 			return
 		case <-look:
 		}
@@ -65,7 +63,7 @@ func (h *handshake) awaitElsewhere() {
 	select {
 	case <-ended:
 	case <-time.After(elsewhereGrace):
-	case <-c.ctx.Done():
+	case <-h.ctx.Done():
 	}
 }
 

@@ -209,7 +209,7 @@ var errHook = hookcall.ErrFailed
 // hook is slow, another one is allowed to run meanwhile. See hookcall.Call.Run.
 func (c *client) callHook(f func(context.Context) error) error {
 	if c.input.call == nil {
-		c.input.call = c.newCall(c.broker.config.Hooks.Timeout)
+		c.input.call = c.newCall(c.ctx, c.broker.config.Hooks.Timeout)
 	}
 	err := c.input.call.Run(f)
 	if c.input.call.Used() {
@@ -218,8 +218,8 @@ func (c *client) callHook(f func(context.Context) error) error {
 	return err
 }
 
-func (c *client) newCall(timeout time.Duration) *hookcall.Call {
-	return c.broker.calls.NewCall(c.ctx, timeout, c, &c.source, c.number)
+func (c *client) newCall(ctx context.Context, timeout time.Duration) *hookcall.Call {
+	return c.broker.calls.NewCall(ctx, timeout, c, &c.source, c.number)
 }
 
 // HookPanicked logs the panic of a hook.

@@ -31,7 +31,7 @@ type outbox struct {
 	lastReport int64                      // when acknowledgements were last reported to the stream; guarded by mu
 	traced     map[uint16]*trace.Delivery // traced deliveries in flight, by packet identifier; guarded by mu
 
-	aliases alias.Table // owned by the writer
+	aliases *alias.Table // nil if the client accepts none; owned by the writer
 }
 
 // whileConnected calls f with mu held if the client is connected.
@@ -47,6 +47,11 @@ func (o *outbox) isConnected() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.phase == connected
+}
+
+// releaseControl frees the buffer for control packets, if it is empty.
+func (o *outbox) releaseControl() {
+	o.whileConnected(func() { o.control = append([]byte(nil), o.control...) })
 }
 
 // awaitWriter waits until everything has been sent.

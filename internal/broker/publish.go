@@ -20,10 +20,10 @@ import (
 // publisher submits and answers a client's publishes. Only the client's reader goroutine uses its fields, except the atomic ones and caughtUp.
 type publisher struct {
 	client     *client
-	unapplied  atomic.Int32   // publishes that are submitted or wait to be, and have no result yet
-	snapshots  atomic.Int32   // bytes of snapshots and other requests that wait to be ordered, beyond what the stream counts
-	caughtUp   pace.Signal    // raised when unapplied falls to 0, and when a snapshot is ordered
-	unreleased *unreleasedIDs // nil unless a resumed session awaits PUBRELs; set before the client is admitted
+	unapplied  atomic.Int32    // publishes that are submitted or wait to be, and have no result yet
+	snapshots  atomic.Int32    // bytes of snapshots and other requests that wait to be ordered, beyond what the stream counts
+	caughtUp   pace.LazySignal // raised when unapplied falls to 0, and when a snapshot is ordered
+	unreleased *unreleasedIDs  // nil unless a resumed session awaits PUBRELs; set before the client is admitted
 
 	aliases        []string        // topics by alias minus 1; "" if the alias is not defined
 	publish        replica.Publish // reused for every PUBLISH
@@ -283,7 +283,7 @@ func (u *publisher) awaitAll() error {
 		select {
 		case <-c.ctx.Done():
 			return errClosing
-		case <-u.caughtUp:
+		case <-u.caughtUp.Signal():
 		case <-poll.C:
 		}
 	}

@@ -101,7 +101,7 @@ func (c *client) orderLocal(q *request, w requestSteps) error {
 func (c *client) awaitSnapshots(bytes int32) error {
 	for c.publisher.snapshots.Load() > bytes {
 		c.source.Pause()
-		if !pace.Await(c.ctx, c.publisher.caughtUp) {
+		if !pace.Await(c.ctx, c.publisher.caughtUp.Signal()) {
 			return errClosing
 		}
 	}

@@ -78,7 +78,7 @@ func (q *request) readTerms(p *mqtt.Subscribe) *replica.QueueTerms {
 	if q.terms != nil {
 		return q.terms
 	}
-	q.terms = &replica.QueueTerms{Window: uint16(q.client.limits.Send)}
+	q.terms = &replica.QueueTerms{Window: q.client.sendMaximum}
 	for name, value := range p.UserProperties.All() {
 		if name == fromProperty {
 			q.badTerms = errQueueHistory

@@ -7,6 +7,7 @@ package pace
 import (
 	"context"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 )
 
@@ -72,6 +73,25 @@ func (s Signal) Wait(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
+}
+
+// LazySignal is a Signal that is allocated only when its one receiver first waits. The zero value is ready to use.
+type LazySignal struct{ made atomic.Pointer[Signal] }
+
+// Raise wakes the receiver. It never blocks.
+func (l *LazySignal) Raise() {
+	if s := l.made.Load(); s != nil {
+		s.Raise()
+	}
+}
+
+// Signal returns the Signal to wait for. It is raised at first, since earlier calls of Raise were not recorded.
+func (l *LazySignal) Signal() Signal {
+	if l.made.Load() == nil {
+		l.made.Store(new(NewSignal()))
+		l.Raise()
+	}
+	return *l.made.Load()
 }
 
 // Sleep waits for d, or until ctx ends. It returns false if ctx has ended.
