@@ -146,7 +146,7 @@ func (c *client) submitEnd(publishWill bool) bool {
 		return false
 	}
 	stream := c.broker.config.Stream
-	if !c.input.submitted && stream.Withdraw(c.handshake.connectKey, c.handshake.connectToken()) {
+	if !c.input.submitted && stream.Withdraw(*c.handshake.connectKey, c.handshake.connectToken()) {
 		return false
 	}
 	cmd, token := c.endCommand(publishWill), replica.Token{}

@@ -29,12 +29,12 @@ type handshake struct {
 	client     *client
 	*admission // nil once the reader has seen that the client is admitted
 
-	connectKey  fair.Key // the streamKey of the client's older connection, if any, to order CONNECT after its commands
-	clean       bool     // CONNECT has Clean Start
-	nameIsToken bool     // copied from Grant.NameIsToken
-	trusted     bool     // an access rule has let the client in without a password; constant after handshake.check
-	userSecrecy secrecy  // whether the user name must be hidden; constant after handshake.check
-	idSecrecy   secrecy  // whether the client id must be hidden; constant after handshake.check
+	connectKey  *fair.Key // the streamKey of the client's older connection, if any, to order CONNECT after its commands
+	clean       bool      // CONNECT has Clean Start
+	nameIsToken bool      // copied from Grant.NameIsToken
+	trusted     bool      // an access rule has let the client in without a password; constant after handshake.check
+	userSecrecy secrecy   // whether the user name must be hidden; constant after handshake.check
+	idSecrecy   secrecy   // whether the client id must be hidden; constant after handshake.check
 }
 
 // admission is the part of a handshake that a connected client no longer needs.
@@ -236,7 +236,7 @@ func (c *client) refuse(err error) {
 func (h *handshake) prepare(p *mqtt.Connect) {
 	c := h.client
 	c.streamKey = streamKey(c)
-	h.connectKey = c.streamKey
+	h.connectKey = &c.streamKey
 	config := c.initialLimits
 	keepAlive := p.KeepAlive
 	// Only MQTT 5 clients can be told a different keep alive. An MQTT 3 client with keep alive 0 may be silent for ever; TCP's keep-alive

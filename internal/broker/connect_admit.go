@@ -38,7 +38,7 @@ var errIDBound = &mqtt.Error{Code: mqtt.ClientIdentifierNotValid, Detail: "the c
 func (h *handshake) submitConnect(cmd *replica.Connect) {
 	c := h.client
 	c.announced.Store(true)
-	if c.broker.config.Stream.TrySubmit(h.connectKey, cmd, h.connectToken()) != nil {
+	if c.broker.config.Stream.TrySubmit(*h.connectKey, cmd, h.connectToken()) != nil {
 		c.backlog.add(postponed{cmd: cmd, token: h.connectToken(), size: messageSize(cmp.Or(cmd.Will, &replica.Message{})) + cmd.WillInstructions.Size()})
 	}
 }
@@ -90,7 +90,7 @@ func (h *handshake) startClean(cmd *replica.Connect) bool {
 	}
 	stored := true
 	err := c.broker.config.State.Do(func(m *replica.Machine) { stored = m.Stored(c.id) })
-	if err != nil || stored || !c.broker.config.Stream.Withdraw(h.connectKey, h.connectToken()) {
+	if err != nil || stored || !c.broker.config.Stream.Withdraw(*h.connectKey, h.connectToken()) {
 		return false
 	}
 	cmd.Clean = true

@@ -23,7 +23,7 @@ func (h *handshake) awaitOldConnection() {
 	if old == nil {
 		return
 	}
-	h.connectKey = old.streamKey
+	h.connectKey = new(old.streamKey) // a copy, so that the old client can be freed
 	grace, look := time.After(oldConnectionGrace), time.Tick(time.Millisecond)
 	for !old.endSubmitted.Load() && !old.source.Silent() && (old.source.Pollable() || old.endMatters) {
 		select {

@@ -91,7 +91,7 @@ func (c *client) submitOne(p postponed) {
 	ctx, from := c.broker.quit, c.streamKey
 	switch {
 	case p.token.Owner == &c.handshake:
-		ctx, from = c.ctx, c.handshake.connectKey
+		ctx, from = c.ctx, *c.handshake.connectKey
 	case !p.deadline.IsZero():
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, p.deadline)

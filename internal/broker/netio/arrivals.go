@@ -152,16 +152,20 @@ func (s *Source) Silent() bool {
 // Pollable reports whether the connection has a socket. Without one, Silent is always false.
 func (s *Source) Pollable() bool { return s.socket != nil }
 
-// socketOf returns the socket under a connection, or nil if there is none or the system cannot watch it.
-func socketOf(conn net.Conn) syscall.RawConn {
-	for {
-		if raw := rawSocket(conn); raw != nil {
-			return raw
-		}
-		over, ok := conn.(interface{ NetConn() net.Conn })
-		if !ok {
-			return nil
-		}
-		conn = over.NetConn()
+// socketOf returns the socket under a connection, or nil if there is none or the system cannot watch it. The result plain is false if
+// a protocol such as TLS lies between the two.
+func socketOf(conn net.Conn) (socket syscall.RawConn, plain bool) {
+	if !canReadNow {
+		return nil, false
 	}
+	switch conn := conn.(type) {
+	case *net.TCPConn, *net.UnixConn:
+		socket, _ = conn.(syscall.Conn).SyscallConn() // nil after an error
+		return socket, socket != nil
+	case interface{ CountedConn() net.Conn }:
+		return socketOf(conn.CountedConn())
+	case interface{ NetConn() net.Conn }:
+		socket, _ = socketOf(conn.NetConn())
+	}
+	return socket, false
 }

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt"
 )
 
 // BufferSize is how much is read from a socket at once.
@@ -25,10 +25,10 @@ var Recycle = func(in *bufio.Reader) { readBuffers.Put(in) }
 // readBuffer is the buffer through which a client is read. Most clients are silent most of the time, so a client has
 // one only while there is input to handle.
 type readBuffer struct {
-	in *bufio.Reader // nil while there is no input
+	in      *bufio.Reader // nil while there is no input
+	packets mqtt.Reader   // decodes from in
 
 	// These fields are used for a plain TCP or Unix socket, on which the reading goroutine can wait for input without holding a buffer.
-	raw  syscall.RawConn // nil for other connections
 	fill func(fd uintptr) (done bool)
 	fd   uintptr // the descriptor that Read uses, without blocking, during a call of fill
 	err  error   // the error from the last call of either callback (the fields fill and more)
@@ -49,29 +49,10 @@ type readBuffer struct {
 // errNothingYet is returned by a non-blocking read when there is no input.
 var errNothingYet = errors.New("no input is available yet")
 
-// rawSocket returns direct access to the socket of a connection, or nil if the connection is not a plain socket or
-// the system does not support it.
-func rawSocket(conn net.Conn) syscall.RawConn {
-	var raw syscall.RawConn
-	var err error
-	switch conn := conn.(type) {
-	case *net.TCPConn:
-		raw, err = conn.SyscallConn()
-	case *net.UnixConn:
-		raw, err = conn.SyscallConn()
-	case interface{ CountedConn() net.Conn }:
-		return rawSocket(conn.CountedConn())
-	}
-	if err != nil || !canReadNow {
-		return nil
-	}
-	return raw
-}
-
 // awaitInput waits for the next packet to begin, without holding a buffer, and then provides one. It returns the same
 // errors as mqtt.Reader between two packets.
 func (s *Source) awaitInput() error {
-	b := &s.buffer
+	b := s.buffer
 	s.yieldTurn()
 	if b.in != nil && b.in.Buffered() > 0 {
 		s.TakeTurn()
@@ -79,9 +60,9 @@ func (s *Source) awaitInput() error {
 	}
 	s.beginWait()
 	var err error
-	if b.raw == nil || b.ahead != nil {
+	if !s.plain || b.ahead != nil {
 		err = s.awaitByte()
-	} else if err = b.raw.Read(b.fill); err == nil {
+	} else if err = s.socket.Read(b.fill); err == nil {
 		err = b.err
 	}
 	if err == nil || errors.Is(err, io.EOF) {
@@ -97,7 +78,7 @@ func (s *Source) awaitInput() error {
 // fillBuffer waits for a turn (only a few connections may handle packets at a time) and reads the available input. As a callback of
 // syscall.RawConn.Read, it returns false if there is no input, and is called again when some arrives, at no extra cost in system calls.
 func (s *Source) fillBuffer(fd uintptr) (done bool) {
-	b := &s.buffer
+	b := s.buffer
 	if !s.Turn.Crowded() || hasInput(int(fd)) { // a crowd that has closed its sockets must not fill the line for turns
 		s.TakeTurn()
 	}
@@ -125,19 +106,19 @@ func (s *Source) park() {
 
 // readRest waits for more bytes of a packet. It reads at most TurnWork bytes at a time, so that other readers get their turns.
 func (s *Source) readRest(p []byte) (n int, err error) {
-	b := &s.buffer
+	b := s.buffer
 	s.yieldTurn()
 	s.beginWait()
 	p = p[:min(len(p), TurnWork)]
-	if b.raw == nil {
+	if !s.plain {
 		s.Turn.End()
 		n, err = s.Deadlines.conn.Read(p)
 		s.TakeTurn()
 		return n, err
 	}
 	b.into = p
-	for err = b.raw.Read(b.more); s.timedOutEarly(err); { // a connection does not rest in the middle of a packet
-		err = b.raw.Read(b.more)
+	for err = s.socket.Read(b.more); s.timedOutEarly(err); { // a connection does not rest in the middle of a packet
+		err = s.socket.Read(b.more)
 	}
 	b.into = nil
 	if err == nil {
@@ -148,7 +129,7 @@ func (s *Source) readRest(p []byte) (n int, err error) {
 
 // readMore reads the available input into b.into, in the reader's turn. It returns false if there is none.
 func (s *Source) readMore(fd uintptr) (done bool) {
-	b := &s.buffer
+	b := s.buffer
 	s.TakeTurn()
 	b.n, b.err = readNow(fd, b.into)
 	if errors.Is(b.err, errNothingYet) {
@@ -161,7 +142,7 @@ func (s *Source) readMore(fd uintptr) (done bool) {
 // awaitByte waits for the first byte of a packet on a connection that is not a plain socket. Reading a single byte costs no extra system
 // call on most such connections, since they have their own buffers.
 func (s *Source) awaitByte() error {
-	b := &s.buffer
+	b := s.buffer
 	s.park()
 	n, err := s.readFirst()
 	s.TakeTurn()
@@ -176,17 +157,17 @@ func (s *Source) awaitByte() error {
 }
 
 func (s *Source) takeBuffer() {
-	b := &s.buffer
+	b := s.buffer
 	if b.in == nil {
 		b.in = readBuffers.Get().(*bufio.Reader)
 		b.in.Reset(s)
-		s.reader.SetSource(b.in)
+		b.packets.SetSource(b.in)
 	}
 }
 
 // ReleaseEmptyBuffer returns the read buffer to the pool if it has no unread input.
 func (s *Source) ReleaseEmptyBuffer() {
-	if b := &s.buffer; b.in != nil && b.in.Buffered() == 0 {
+	if b := s.buffer; b.in != nil && b.in.Buffered() == 0 {
 		s.releaseBuffer()
 	}
 }
@@ -194,11 +175,11 @@ func (s *Source) ReleaseEmptyBuffer() {
 // releaseBuffer returns the buffer to the pool, and tells the Source's Owner to drop its references to the last message, which may point
 // into the buffer. Unread input in the buffer is lost.
 func (s *Source) releaseBuffer() {
-	b := &s.buffer
+	b := s.buffer
 	if b.in == nil {
 		return
 	}
-	s.reader.SetSource(nil)
+	b.packets.SetSource(nil)
 	s.owner.ForgetMessage()
 	b.in.Reset(nil)
 	Recycle(b.in)
@@ -220,7 +201,7 @@ type firstRead struct {
 //
 // WatchHangUp reads one byte ahead, which awaitByte consumes later. If the client sent anything after CONNECT, a hang-up is not noticed.
 func (s *Source) WatchHangUp(gone func()) (stop func()) {
-	b := &s.buffer
+	b := s.buffer
 	if b.in != nil && b.in.Buffered() > 0 {
 		return func() {}
 	}
@@ -243,7 +224,7 @@ func (s *Source) WatchHangUp(gone func()) (stop func()) {
 
 // readFirst reads the first byte of a packet, or waits for the read that WatchHangUp has begun.
 func (s *Source) readFirst() (int, error) {
-	b := &s.buffer
+	b := s.buffer
 	if b.ahead == nil {
 		return s.Deadlines.conn.Read(b.first[:])
 	}
@@ -263,8 +244,8 @@ func (s *Source) EndWatch() {
 // WriteNow writes as much as the connection accepts without blocking, which is nothing unless it is a plain socket. Any goroutine may call
 // it. The caller must not drop the error: a socket reports a time-out only once.
 func (s *Source) WriteNow(p []byte) (n int, err error) {
-	if raw := s.buffer.raw; raw != nil {
-		_ = raw.Control(func(fd uintptr) { n, err = writeNow(fd, p) }) // fails if the socket is closed, which the next write reports
+	if s.plain {
+		_ = s.socket.Control(func(fd uintptr) { n, err = writeNow(fd, p) }) // fails if the socket is closed, which the next write reports
 	}
 	return n, err
 }

@@ -17,7 +17,7 @@ var RestAfter = 5 * time.Second
 var ErrSilent = errors.New("the connection has been silent for a while")
 
 // AllowRest lets Next return ErrSilent, if the connection can rest.
-func (s *Source) AllowRest() { s.mayRest = s.buffer.raw != nil && canRest }
+func (s *Source) AllowRest() { s.mayRest = s.plain && canRest }
 
 // timedOutEarly reports whether a read has failed only because the connection may rest. If so, it restores the keep alive's deadline.
 func (s *Source) timedOutEarly(err error) bool {
@@ -33,7 +33,8 @@ func (a *Arrivals) Rest(s *Source) (rests bool) {
 	defer d.mu.Unlock()
 	a.withDescriptor(s, func(fd int) { rests = !d.last && a.waker.add(fd) })
 	if rests {
-		d.alarm = time.AfterFunc(time.Until(s.deadline), s.owner.Resume)
+		s.version, s.buffer = s.buffer.packets.Version(), nil
+		d.alarm = time.AfterFunc(time.Until(s.deadline), func() { s.beginReading(); s.owner.Resume() })
 	}
 	return rests
 }

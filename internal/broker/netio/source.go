@@ -37,16 +37,18 @@ type Source struct {
 	handled   atomic.Uint32                 // the number of packets handled
 	parked    atomic.Bool                   // the reader waits for a packet to begin
 
-	reader      *mqtt.Reader
 	Turn        fair.Turn
 	idleTimeout time.Duration // how long the client may be silent
 	deadline    time.Time     // when the keep alive runs out; the socket's read deadline is earlier if the connection may rest
 	mayRest     bool          // see rest.go
 	Woken       bool          // no packet was handled since the last wait for input
 	waiting     bool          // deadline has already been set for the next packet
+	version     mqtt.Version  // kept for the next packet reader while the connection rests
 	part        int32         // bytes of the current packet that readRest has returned so far
 	late        time.Duration // an extension of deadline that was not applied yet
-	buffer      readBuffer
+	buffer      *readBuffer   // nil while the connection rests
+	maxPacket   int32
+	plain       bool // socket is the connection itself, so it can be read and written directly; constant
 }
 
 // Owner is the broker's client whose connection a Source reads.
@@ -62,17 +64,21 @@ type Owner interface {
 
 // Init prepares a Source, which must not be copied afterwards. The key identifies the client for the fair scheduling of turns.
 func (s *Source) Init(conn net.Conn, owner Owner, maxPacket int, turns *fair.Turns, key fair.Key) {
-	s.Deadlines.conn, s.owner = conn, owner
-	s.reader, s.Turn = mqtt.NewReader(nil, 0, maxPacket).Lending(), turns.Turn(key)
-	s.socket, s.buffer.raw = socketOf(conn), rawSocket(conn)
-	s.buffer.fill, s.buffer.more = s.fillBuffer, s.readMore
+	s.Deadlines.conn, s.owner, s.maxPacket, s.Turn = conn, owner, int32(maxPacket), turns.Turn(key)
+	s.socket, s.plain = socketOf(conn)
+	s.beginReading()
+}
+
+// beginReading allocates what a resting connection does without.
+func (s *Source) beginReading() {
+	s.buffer = &readBuffer{packets: *mqtt.NewReader(nil, s.version, int(s.maxPacket)).Lending(), fill: s.fillBuffer, more: s.readMore}
 }
 
 // Read implements io.Reader for the packet reader. It fails when the client has been silent for too long. The silence is timed only while
 // the broker waits for input, not while it delays reading (docs/reference/semantics.md, "Publishing"), and only a complete packet restarts
 // the timer [MQTT-3.1.2-22].
 func (s *Source) Read(p []byte) (n int, err error) {
-	b := &s.buffer
+	b := s.buffer
 	switch {
 	case b.now:
 		n, err = readNow(b.fd, p)
@@ -147,7 +153,7 @@ func (s *Source) Next() (mqtt.Packet, error) {
 	if err := s.awaitInput(); err != nil {
 		return nil, err
 	}
-	packet, err := s.reader.Next()
+	packet, err := s.buffer.packets.Next()
 	if s.waiting = false; s.part != 0 {
 		s.owner.ReleasePacket(s.part)
 	}
