@@ -30,14 +30,6 @@ func (f *flights) covers(number uint64) bool {
 	return oldest == nil || number-oldest.number < identifiers
 }
 
-// len returns the number of flights, which is 0 if f is nil.
-func (f *flights) len() int {
-	if f == nil {
-		return 0
-	}
-	return f.list.Len()
-}
-
 func (f *flights) push(number uint64, state progress) { f.list.Push(flight{number, state}) }
 
 // find returns the state of the message with a packet identifier, or nil if the identifier is unused.

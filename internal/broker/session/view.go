@@ -61,7 +61,7 @@ var awaited = map[progress]string{awaitsAck: "PUBACK", awaitsRec: "PUBREC", awai
 func (s *Session[M]) Flights() iter.Seq[Flight] {
 	return func(yield func(Flight) bool) {
 		w := &s.out
-		for i := range w.flights.len() {
+		for i := 0; w.persistent() && i < w.flights.list.Len(); i++ {
 			if f := w.flights.list.At(i); awaited[f.state] != "" && !yield(Flight{PacketID(f.number), awaited[f.state], f.number, true}) {
 				return
 			}

@@ -58,7 +58,7 @@ func (w *window) released() bool {
 	if w.used == 0 {
 		return true
 	}
-	for i := range w.flights.len() {
+	for i := 0; w.persistent() && i < w.flights.list.Len(); i++ {
 		if state := w.flights.list.At(i).state; state == awaitsRec || state == awaitsOrder {
 			return false
 		}
