@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -60,12 +61,13 @@ func (o *outbox) finish(last func(dst []byte, p phase) []byte) bool {
 		o.report()
 		o.unsent = o.session.Unsent()
 		o.abandon(o.session)
-	} else {
+	}
+	o.client.cancel()
+	if o.phase == connecting {
 		o.client.handshake.cancel()
 	}
 	o.phase = closing
 	o.session = nil
-	o.client.cancel()
 	o.client.source.Deadlines.Finish(closeTimeout)
 	o.wakeWriter()
 	o.change.Broadcast()
@@ -92,7 +94,7 @@ func (c *client) end(err error) {
 	}
 	c.helpers.Go(func() { c.hangUp(sentDisconnect) })
 	if !c.submitEnd(sendsWill(err)) && c.endMatters {
-		close(c.endWaiter.ordered)
+		c.endWaiter.ordered.Raise()
 	}
 	c.endSubmitted.Store(true)
 	c.broker.removeClient(c)
@@ -180,18 +182,13 @@ func (c *client) drainInput() {
 // orderTimeout is how long the broker waits for a connection's End command to be ordered before it closes the socket anyway.
 const orderTimeout = 5 * time.Second
 
-// endWaiter receives the result of a connection's End command, and then closes the channel ordered.
-type endWaiter struct{ ordered chan struct{} }
+// endWaiter receives the result of a connection's End command, and then raises the signal ordered.
+type endWaiter struct{ ordered pace.Signal }
 
 // awaitOrder waits until the connection's End command is ordered, if the client has a will or a persistent session. A client that waits for
 // the broker to close the connection then finds its session up to date on any other node.
 func (c *client) awaitOrder() {
-	if !c.endMatters {
-		return
-	}
-	select {
-	case <-c.endWaiter.ordered:
-	case <-time.After(orderTimeout):
-	case <-c.broker.quit.Done():
+	if c.endMatters {
+		c.endWaiter.ordered.Wait(c.broker.quit, orderTimeout)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/logging"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // quorumPoll is how often a client's goroutine, while it waits for the stream, checks whether the node still has a quorum.
@@ -55,6 +56,7 @@ func (h *handshake) run() error {
 	p, err := h.readConnect()
 	if err == nil {
 		c.broker.conns.unmarkEvictable(c)
+		c.source.ReleaseEmptyBuffer() // many clients may wait for their logins at once
 		err = h.check(p)
 	}
 	if err != nil {
@@ -259,7 +261,7 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	}
 	h.clean, c.expiry, c.mayExtendSession = p.CleanStart, h.grantedExpiry(p), p.SessionExpiry > 0
 	if c.endMatters = p.Will != nil || c.expiry > 0; c.endMatters {
-		c.endWaiter = &endWaiter{ordered: make(chan struct{})}
+		c.endWaiter = &endWaiter{ordered: pace.NewSignal()}
 	}
 	h.connack = h.buildConnack(p, keepAlive)
 }

@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"context"
 	"hash/maphash"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // oldConnectionGrace is how long a CONNECT waits for an older connection of the same client to end by itself. On a busy host, the goroutine
@@ -24,14 +26,10 @@ func (h *handshake) awaitOldConnection() {
 		return
 	}
 	h.connectKey = new(old.streamKey) // a copy, so that the old client can be freed
-	grace, look := time.After(oldConnectionGrace), time.Tick(time.Millisecond)
+	giveUp := time.Now().Add(oldConnectionGrace)
 	for !old.endSubmitted.Load() && !old.source.Silent() && (old.source.Pollable() || old.endMatters) {
-		select {
-		case <-grace:
+		if !pace.Sleep(h.ctx, time.Millisecond) || !time.Now().Before(giveUp) {
 			return
-		case <-h.ctx.Done():
-			return
-		case <-look:
 		}
 	}
 }
@@ -60,11 +58,9 @@ func (h *handshake) awaitElsewhere() {
 	if c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) }) != nil || ended == nil {
 		return
 	}
-	select {
-	case <-ended:
-	case <-time.After(elsewhereGrace):
-	case <-h.ctx.Done():
-	}
+	ctx, cancel := context.WithTimeout(h.ctx, elsewhereGrace)
+	defer cancel()
+	pace.Await(ctx, ended)
 }
 
 // endElsewhere returns a channel that is closed when the client's connection to another node ends, or nil if there is no such
@@ -73,12 +69,10 @@ func (d *dispatcher) endElsewhere(m *replica.Machine, client string) <-chan stru
 	if d.byID[client] != nil || !m.Connected(client) {
 		return nil
 	}
-	ended := d.leaving[client]
-	if ended == nil {
-		ended = make(chan struct{})
-		d.leaving[client] = ended
+	if d.leaving[client] == nil {
+		d.leaving[client] = make(chan struct{})
 	}
-	return ended
+	return d.leaving[client]
 }
 
 // notifyLeft wakes the handshakes that wait for the end of a client's connection.

@@ -145,7 +145,7 @@ func (q *request) applied(d *dispatcher, r *replica.Result) {
 
 func (g *endWaiter) applied(d *dispatcher, r *replica.Result) {
 	d.effects(r, r.Effects)
-	close(g.ordered)
+	g.ordered.Raise()
 }
 
 // applied passes the result to the waiting caller. Of the result's effects, the last is the one that the command itself has caused.

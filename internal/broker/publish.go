@@ -277,14 +277,9 @@ func (u *publisher) awaitAll() error {
 		return nil
 	}
 	c.source.Pause()
-	poll := time.NewTicker(quorumPoll)
-	defer poll.Stop()
 	for u.unapplied.Load() > 0 && !c.broker.config.State.Stalled() {
-		select {
-		case <-c.ctx.Done():
+		if !u.caughtUp.Signal().Wait(c.ctx, quorumPoll) {
 			return errClosing
-		case <-u.caughtUp.Signal():
-		case <-poll.C:
 		}
 	}
 	return nil

@@ -58,6 +58,17 @@ func TestARestingClientIsServed(t *testing.T) {
 	listener.Expect(`PUBLISH will ""`)
 }
 
+func TestAConnectionKeepsItsVersionAndPacketLimitWhileItRests(t *testing.T) {
+	address, stop := listenRestingSoon(t)
+	defer stop()
+	older := testkit.Connect(t, address, mqtt.Connect{Version: mqtt.V311, ClientID: "older", CleanStart: true})
+	newer := testkit.Connect(t, address, mqtt.Connect{Version: mqtt.V5, CleanStart: true})
+	awaitRest(t)
+	older.Expect("PUBACK", &mqtt.Publish{Topic: "news", QoS: 1, PacketID: 1})
+	_, _ = newer.Write([]byte{0x30, 0xff, 0xff, 0xff, 0x7f}) // a PUBLISH of 256 MiB begins; a failure shows below
+	newer.Expect("DISCONNECT 95")
+}
+
 func TestACountedConnectionRests(t *testing.T) {
 	address, stop := listenRestingSoon(t, iplimit.New(iplimit.Config{MaxConnections: 9}))
 	defer stop()

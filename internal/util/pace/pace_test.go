@@ -66,3 +66,15 @@ func TestPeriodicTasksWakeTogether(t *testing.T) {
 		}
 	})
 }
+
+func TestLazySignalLosesNoWakeUp(t *testing.T) {
+	var l LazySignal
+	for _, when := range []string{"before", "after"} {
+		if l.Raise(); len(l.Signal()) != 1 {
+			t.Fatalf("a Raise %s the first wait is lost", when)
+		}
+		if <-l.Signal(); len(l.Signal()) != 0 {
+			t.Fatal("the signal stays raised after it was received")
+		}
+	}
+}
