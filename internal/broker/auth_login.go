@@ -196,7 +196,7 @@ func (c *client) callLoginHook(hook func(context.Context, *Attempt) (*Grant, err
 		parent = c.handshake.ctx
 	}
 	var grant *Grant
-	err := c.newCall(parent, timeout).RunBlocking(func(ctx context.Context) (err error) {
+	err := c.broker.calls.NewCall(parent, timeout, c, &c.source, c.number).RunBlocking(func(ctx context.Context) (err error) {
 		grant, err = hook(ctx, a)
 		return err
 	})

@@ -250,7 +250,11 @@ func (h *handshake) prepare(p *mqtt.Connect) {
 	c.keepAlive, c.askedKeepAlive = keepAlive, p.KeepAlive
 	// The client may be silent for one and a half times the keep alive [MQTT-3.1.2-22].
 	c.source.SetIdleTimeout(time.Duration(keepAlive) * 1500 * time.Millisecond)
-	h.limits = session.Limits{Send: config.SendMaximum, QueueMessages: config.MaxQueuedMessages, QueueBytes: config.MaxQueuedBytes}
+	h.limits = session.Limits{
+		Send:          config.SendMaximum,
+		QueueMessages: config.MaxQueuedMessages,
+		QueueBytes:    config.MaxQueuedBytes,
+	}
 	if c.version == mqtt.V5 {
 		h.limits.Send = min(h.limits.Send, int(p.ReceiveMaximum))
 		h.limits.Receive = config.MaxInflight

@@ -209,17 +209,13 @@ var errHook = hookcall.ErrFailed
 // hook is slow, another one is allowed to run meanwhile. See hookcall.Call.Run.
 func (c *client) callHook(f func(context.Context) error) error {
 	if c.input.call == nil {
-		c.input.call = c.newCall(c.ctx, c.broker.config.Hooks.Timeout)
+		c.input.call = c.broker.calls.NewCall(c.ctx, c.broker.config.Hooks.Timeout, c, &c.source, c.number)
 	}
 	err := c.input.call.Run(f)
 	if c.input.call.Used() {
 		c.input.call = nil // the Call is also the hook's context, which the hook may still hold, so it cannot be reused
 	}
 	return err
-}
-
-func (c *client) newCall(ctx context.Context, timeout time.Duration) *hookcall.Call {
-	return c.broker.calls.NewCall(ctx, timeout, c, &c.source, c.number)
 }
 
 // HookPanicked logs the panic of a hook.

@@ -47,8 +47,8 @@ type Source struct {
 	part        int32         // bytes of the current packet that readRest has returned so far
 	late        time.Duration // an extension of deadline that was not applied yet
 	buffer      *readBuffer   // nil while the connection rests
-	maxPacket   int32
-	plain       bool // socket is the connection itself, so it can be read and written directly; constant
+	maxPacket   int32         // the limit for each new packet reader
+	plain       bool          // socket is the connection itself, so it can be read and written directly; constant
 }
 
 // Owner is the broker's client whose connection a Source reads.
