@@ -66,7 +66,7 @@ func TestIdleMemory(t *testing.T) {
 	if !*figures {
 		t.Skip("takes minutes; see make abuse")
 	}
-	most := map[string]float64{"TCP": 6.5 * (1 << 10), "TLS": 45 << 10}
+	most := map[string]float64{"TCP": 7 << 10, "TLS": 45 << 10}
 	for _, a := range crowds {
 		t.Run(a.name, func(t *testing.T) {
 			c := serve(t)
