@@ -164,7 +164,7 @@ func (c *client) log(message string, more ...zap.Field) {
 }
 
 // connectToken returns the token that identifies the client's CONNECT in the stream.
-func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: &h.client.handshake} }
+func (h *handshake) connectToken() replica.Token { return replica.Token{Owner: h} }
 
 // input is state that only a client's reader goroutine uses.
 type input struct {

@@ -112,8 +112,10 @@ func sendsWill(err error) bool { return !errors.Is(err, errDisconnect) && !error
 // hangUp closes the socket when the last packets have been sent. If the client has sent DISCONNECT, sentDisconnect is true.
 func (c *client) hangUp(sentDisconnect bool) {
 	c.outbox.awaitWriter()
-	if sentDisconnect {
-		c.awaitOrder()
+	// Wait until the End command is ordered, if the client has a will or a persistent session. A client that waits for the broker to
+	// close the connection then finds its session up to date on any other node.
+	if sentDisconnect && c.endMatters {
+		c.endWaiter.ordered.Wait(c.broker.quit, orderTimeout)
 	}
 	c.drainInput()
 	c.broker.arrivals.Leave(&c.source)
@@ -160,12 +162,13 @@ func (c *client) submitEnd(publishWill bool) bool {
 	return stream.TrySubmit(c.streamKey, cmd, token) == nil || stream.Submit(c.broker.quit, c.streamKey, cmd, token) == nil
 }
 
+// endCommand returns the End command. The connection must be closing.
 func (c *client) endCommand(publishWill bool) *replica.End {
 	cmd := &replica.End{Connection: c.number, PublishWill: publishWill, Failed: c.endedByClient(), Closure: c.closure()}
 	if expiry := c.input.lastExpiry; expiry != nil {
 		cmd.HasExpiry, cmd.Expiry = true, *expiry
 	}
-	cmd.HasUnsent, cmd.Unsent = c.persistent || cmd.Failed, c.outbox.firstUnsent()
+	cmd.HasUnsent, cmd.Unsent = c.persistent || cmd.Failed, c.outbox.unsent
 	return cmd
 }
 
@@ -184,11 +187,3 @@ const orderTimeout = 5 * time.Second
 
 // endWaiter receives the result of a connection's End command, and then raises the signal ordered.
 type endWaiter struct{ ordered pace.Signal }
-
-// awaitOrder waits until the connection's End command is ordered, if the client has a will or a persistent session. A client that waits for
-// the broker to close the connection then finds its session up to date on any other node.
-func (c *client) awaitOrder() {
-	if c.endMatters {
-		c.endWaiter.ordered.Wait(c.broker.quit, orderTimeout)
-	}
-}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"hash/maphash"
 	"time"
 
@@ -54,18 +53,16 @@ const elsewhereGrace = 500 * time.Millisecond
 // is ordered after these publishes. The wait is limited, because no End comes if that connection is alive or its node is down.
 func (h *handshake) awaitElsewhere() {
 	c := h.client
-	var ended <-chan struct{}
+	var ended pace.Signal
 	if c.broker.config.State.Do(func(m *replica.Machine) { ended = c.broker.endElsewhere(m, c.id) }) != nil || ended == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, elsewhereGrace)
-	defer cancel()
-	pace.Await(ctx, ended)
+	ended.Wait(h.ctx, elsewhereGrace)
 }
 
 // endElsewhere returns a channel that is closed when the client's connection to another node ends, or nil if there is no such
 // connection.
-func (d *dispatcher) endElsewhere(m *replica.Machine, client string) <-chan struct{} {
+func (d *dispatcher) endElsewhere(m *replica.Machine, client string) chan struct{} {
 	if d.byID[client] != nil || !m.Connected(client) {
 		return nil
 	}

@@ -25,7 +25,7 @@ type outbox struct {
 	writing    bool                       // a writer goroutine runs; guarded by mu
 	delayed    bool                       // a report of acknowledgements is scheduled; guarded by mu
 	session    *session.Session[outgoing] // guarded by mu; set before phase becomes connected
-	unsent     uint64                     // number of the first delivery that was never sent; set when closing; guarded by mu
+	unsent     uint64                     // the state machine's number of the first delivery never sent; constant once phase is closing
 	control    []byte                     // packets other than PUBLISH that wait to be sent; guarded by mu
 	leaving    int                        // bytes that the writer has taken from the queue and is writing; guarded by mu
 	lastReport int64                      // when acknowledgements were last reported to the stream; guarded by mu
@@ -61,13 +61,6 @@ func (o *outbox) awaitWriter() {
 	for o.writing {
 		o.change.Wait()
 	}
-}
-
-// firstUnsent returns the number that the state machine gave to the first delivery that was never sent. It is valid once closing begins.
-func (o *outbox) firstUnsent() uint64 {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.unsent
 }
 
 // reason returns the reason code with which the broker has closed the connection, 0 if there is none.
