@@ -106,7 +106,9 @@ func (s *Session[M]) Reported(r Report) (release []uint16) {
 		}
 	}
 	for _, number := range r.Done {
-		s.out.remove(number)
+		if s.out.flights.remove(number) == skipped {
+			s.out.skipped--
+		}
 	}
 	return release
 }

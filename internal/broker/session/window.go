@@ -91,13 +91,6 @@ func (w *window) skip(number uint64) {
 	}
 }
 
-// remove forgets the message with this delivery number, after the cluster has ordered the report that it is done.
-func (w *window) remove(number uint64) {
-	if w.flights.remove(number) == skipped {
-		w.skipped--
-	}
-}
-
 // close completes a message returned by find, and returns its delivery number if it has one.
 func (w *window) close(id uint16, state *progress) (number uint64, numbered bool) {
 	w.used--
