@@ -532,7 +532,7 @@ func TestExpiredIsBounded(t *testing.T) {
 		r.add(name(i))
 		r.add(name(i))
 	}
-	if len(r.set) != expiredLimit || len(r.ring) != expiredLimit {
+	if len(r.set) != expiredLimit || r.order.Len() != expiredLimit {
 		t.Errorf("remembers %d", len(r.set))
 	}
 	if r.has(name(many-expiredLimit-1)) || !r.has(name(many-expiredLimit)) || !r.has(name(many-1)) {

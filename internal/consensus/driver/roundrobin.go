@@ -30,15 +30,12 @@ func (d *Driver) nextCreator() (lowest *vertex) {
 		return nil
 	}
 	present := 0
-	for member, tips := range d.window.tips {
-		latest := own
-		if member != d.self {
-			if len(tips) == 0 || !d.peers[member].connected {
-				continue
-			}
-			latest = tips[len(tips)-1]
+	for member := range d.peers {
+		latest := d.window.highest(member)
+		if member == d.self {
+			latest = own
 		}
-		if latest.ancient || latest.skipped {
+		if latest == nil || latest.ancient || latest.skipped || member != d.self && !d.peers[member].connected {
 			continue
 		}
 		if present++; lowest == nil || latest.height < lowest.height {

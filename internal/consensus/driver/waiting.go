@@ -113,9 +113,8 @@ const expiredLimit = 4096
 
 // recentIDs is a set of the most recently added IDs.
 type recentIDs struct {
-	set  map[event.ID]bool
-	ring []event.ID // grows up to the limit
-	next int        // index in the ring that is overwritten next
+	set   map[event.ID]bool
+	order container.FIFO[event.ID] // the same IDs, oldest first
 }
 
 func newRecentIDs() *recentIDs { return &recentIDs{set: make(map[event.ID]bool)} }
@@ -126,12 +125,10 @@ func (r *recentIDs) add(id event.ID) {
 	if r.set[id] {
 		return
 	}
-	if len(r.ring) < expiredLimit {
-		r.ring = append(r.ring, id)
-	} else {
-		delete(r.set, r.ring[r.next])
-		r.ring[r.next] = id
-		r.next = (r.next + 1) % expiredLimit
+	if r.order.Len() == expiredLimit {
+		delete(r.set, *r.order.First())
+		r.order.Pop()
 	}
+	r.order.Push(id)
 	r.set[id] = true
 }
