@@ -11,7 +11,7 @@ type flow[T any] struct {
 	start  uint64   // virtual time at which the next request starts
 	finish uint64   // virtual time at which the last request finished
 	since  uint64   // order of arrival in the parent's heap; decides between equal start times
-	blur   uint64   // the low bits of start that do not count in the parent's heap; see Queue.ServeRuns
+	blur   uint64   // mask of the low bits that are ignored when start times are compared; see Queue.ServeRuns
 	index  int      // index in the parent's heap, or notQueued
 
 	requests fifo[T] // only clients have requests
@@ -117,7 +117,7 @@ func (f *flow[T]) ahead(child *flow[T]) bool {
 	if child != nil {
 		finish = child.finish
 	}
-	return f.due(finish) < f.heap[0].start
+	return f.due(finish)|f.blur < f.heap[0].start|f.blur
 }
 
 // before reports whether f is served before g. Both are in the same heap.

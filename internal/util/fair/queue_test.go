@@ -310,3 +310,17 @@ func TestRuns(t *testing.T) {
 		t.Errorf("%s goes before a new client", got)
 	}
 }
+
+// Within a run the client that arrived first keeps its place, even if it has been served more.
+func TestAheadAgreesWithRuns(t *testing.T) {
+	q, busy, fresh := NewQueue[string](0), Key{Client: 1}, Key{Client: 2}
+	q.ServeRuns(4)
+	q.Push(busy, "busy", 1)
+	q.Push(busy, "busy", 1)
+	q.Pop()
+	ahead := q.Ahead(fresh)
+	q.Push(fresh, "fresh", 1)
+	if next, _ := q.Front(); ahead || *next != "busy" {
+		t.Errorf("Ahead is %v for the fresh client, and %s is next", ahead, *next)
+	}
+}
