@@ -30,7 +30,7 @@ type handshake struct {
 	client     *client
 	*admission // nil once the reader has seen that the client is admitted
 
-	connectKey  *fair.Key // the streamKey of the client's older connection, if any, to order CONNECT after its commands
+	connectKey  *fair.Key // the streamKey of an older connection, so that CONNECT follows its commands; else the client's own
 	clean       bool      // CONNECT has Clean Start
 	nameIsToken bool      // copied from Grant.NameIsToken
 	trusted     bool      // an access rule has let the client in without a password; constant after handshake.check
@@ -40,12 +40,14 @@ type handshake struct {
 
 // admission is the part of a handshake that a connected client no longer needs.
 type admission struct {
-	ctx       context.Context // used instead of client.ctx, which would keep the channel and the map that waiting allocates
+	// ctx ends if the connection closes before it is admitted. Waiting on a context allocates memory that stays as long as the context
+	// does, so the handshake waits on this one and not on client.ctx.
+	ctx       context.Context
 	cancel    context.CancelFunc
 	admitted  chan struct{} // closed when the client becomes connected
 	granted   UserLimits    // the limits that a login hook has set
 	limits    session.Limits
-	command   replica.Connect // has the will once that has passed all checks
+	command   replica.Connect // the command to submit; checkWill sets its will, orderConnect the rest
 	connack   *mqtt.Connack   // the CONNACK to send on success
 	reference string          // the Server Reference for a redirected client
 }

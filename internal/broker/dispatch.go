@@ -36,7 +36,7 @@ type dispatcher struct {
 	work     int                         // messages queued plus subscriptions matched since the writers were last woken
 	onMatch  func(*client, subscription) // the method match, bound once to avoid allocations
 	woken    []*client                   // the clients whose writers wakeAll will wake
-	run      resultRun
+	run      resultRun                   // results that their publisher has not been told of yet; wakeAll reports them
 
 	published   int64  // the number of messages that were ordered
 	earlyCount  uint64 // the number of messages delivered early: without a quorum, before they were ordered

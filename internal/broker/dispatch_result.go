@@ -50,13 +50,14 @@ func (u *publisher) done(d *dispatcher, r *replica.Result) {
 	}
 }
 
-// resultRun counts one publisher's consecutive results, and reports them together: its reader writes the same counter on another core.
+// resultRun counts one publisher's consecutive results, to subtract them from publisher.unapplied in one step. The client's reader
+// changes that counter on another core, so each access is slow.
 type resultRun struct {
 	of      *publisher // nil between two batches
 	results int32
 }
 
-// moveTo ends the run, unless it is this publisher's.
+// moveTo reports the counted results and begins a run for u, unless the current run is already u's. With nil it only reports.
 func (r *resultRun) moveTo(u *publisher) {
 	if r.of != u && r.of != nil {
 		r.of.countResults(r.results)

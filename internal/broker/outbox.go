@@ -49,7 +49,7 @@ func (o *outbox) isConnected() bool {
 	return o.phase == connected
 }
 
-// releaseControl frees the buffer for control packets, if it is empty.
+// releaseControl shrinks the buffer for control packets to its contents, which frees it if it is empty.
 func (o *outbox) releaseControl() {
 	o.whileConnected(func() { o.control = append([]byte(nil), o.control...) })
 }

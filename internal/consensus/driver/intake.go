@@ -258,7 +258,7 @@ func (d *Driver) admit(e *event.Event) *vertex {
 	next, idle := d.nextCreator(), d.window.unorderedEvents == 0
 	awaited := next != nil && next.event.Creator == e.Creator
 	v := d.window.add(e, d.self)
-	// Only a step of the round robin restarts the wait, so that no member can prolong it with events that stay low in the graph.
+	// In a busy round robin, only an event of the awaited member that is higher than ours restarts the wait, so nobody can prolong it.
 	if next == nil || idle || awaited && v.height > d.creator.own.height {
 		d.roundRobin.begun = d.time
 	}

@@ -28,7 +28,7 @@ const workFlight = 4 * time.Millisecond
 // credit is how many bytes, with overhead, a client that submits little may send ahead of clients that always have commands waiting.
 const credit = 1 << 20
 
-// runCost is how many bytes, with overhead, a busy client sends in a row. Its commands lie together in memory, and often share a topic.
+// runCost is how many bytes, with overhead, a busy client sends in a row. That is faster, since its commands lie together in memory.
 const runCost = 1 << 10
 
 // Pool holds the transactions that were submitted on this node and are not applied yet. They pass through two queues. The first,
