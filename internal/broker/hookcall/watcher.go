@@ -95,7 +95,9 @@ func (k *Call) Run(f func(context.Context) error) error {
 
 // RunBlocking ends the reader's turn, and then calls a hook that is expected to block. Its results are the same as those of Run.
 func (k *Call) RunBlocking(f func(context.Context) error) error {
-	k.watcher.registerBlocking(k)
+	k.watcher.mu.Lock()
+	k.watcher.begin(k)
+	k.watcher.mu.Unlock()
 	return k.run(f)
 }
 
@@ -187,13 +189,6 @@ func (w *Watcher) evict(c *cell, k *Call) {
 	if c.call.CompareAndSwap(k, nil) { // if the hook returns now, its reader waits for mu in Watcher.finish
 		w.begin(k)
 	}
-}
-
-// registerBlocking registers a call outside the cells, without a turn.
-func (w *Watcher) registerBlocking(k *Call) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.begin(k)
 }
 
 // begin ends the reader's turn and limits the duration of the call. The caller holds mu.
