@@ -57,42 +57,34 @@ func localAdmin(dir string) string {
 	return admin.LocalAddr(dataDirs)
 }
 
-// accessFlags are the flags that give a command the admin token and the certificates to trust.
-type accessFlags struct {
-	settings foxmq.Options
-	caFile   string
-	flags    *pflag.FlagSet
-}
-
 // tokenSettings lists the node settings that specify the admin token.
 var tokenSettings = []string{"admin-token-file", "admin-token"}
 
-// newAccessFlags adds --admin-ca-file to a command, and a flag for each of the named node settings.
-func newAccessFlags(cmd *cobra.Command, settings ...string) *accessFlags {
-	f := &accessFlags{flags: pflag.NewFlagSet("access", pflag.ContinueOnError)}
+// bindAccess adds --admin-ca-file to a command, and a flag for each of the named node settings. The returned function reads the token and
+// the TLS settings from these flags. For a flag that is not set it reads the environment.
+func bindAccess(cmd *cobra.Command, settings ...string) func() (adminAccess, error) {
+	var o foxmq.Options
+	flags := pflag.NewFlagSet("access", pflag.ContinueOnError)
 	if len(settings) > 0 {
-		config.Bind(f.flags, &f.settings, settings...)
+		config.Bind(flags, &o, settings...)
 	}
-	f.flags.StringVar(&f.caFile, "admin-ca-file", "", "connect with TLS, and trust the certificates in this PEM `file`")
-	cmd.Flags().AddFlagSet(f.flags)
-	return f
-}
-
-// access returns the token and TLS settings from the flags. For a flag that is not set it reads the environment.
-func (f *accessFlags) access(cmd *cobra.Command) (a adminAccess, err error) {
-	a.warnings = cmd.ErrOrStderr()
-	if err := config.MergeEnv(f.flags, os.Getenv); err != nil {
-		return a, err
+	caFile := flags.String("admin-ca-file", "", "connect with TLS, and trust the certificates in this PEM `file`")
+	cmd.Flags().AddFlagSet(flags)
+	return func() (a adminAccess, err error) {
+		a.warnings = cmd.ErrOrStderr()
+		if err := config.MergeEnv(flags, os.Getenv); err != nil {
+			return a, err
+		}
+		if a.token, err = config.Token(o.AdminToken, o.AdminTokenFile); err != nil || *caFile == "" {
+			return a, err
+		}
+		roots, err := tlsutil.ReadAuthorities(*caFile)
+		if err != nil {
+			return a, fmt.Errorf("--admin-ca-file: %w", err)
+		}
+		a.secure = newHTTPClient(&tls.Config{RootCAs: roots})
+		return a, nil
 	}
-	if a.token, err = config.Token(f.settings.AdminToken, f.settings.AdminTokenFile); err != nil || f.caFile == "" {
-		return a, err
-	}
-	roots, err := tlsutil.ReadAuthorities(f.caFile)
-	if err != nil {
-		return a, fmt.Errorf("--admin-ca-file: %w", err)
-	}
-	a.secure = newHTTPClient(&tls.Config{RootCAs: roots})
-	return a, nil
 }
 
 // adminTimeout is the default of --timeout. It is long enough to receive a node's own error about a change that it could not order.
@@ -103,11 +95,11 @@ type adminFunc func(cmd *cobra.Command, node *adminClient, args []string) error
 
 // newAdminCommand adds the flags for an admin listener to cmd, and makes it call run with a client for that listener.
 func newAdminCommand(cmd *cobra.Command, run adminFunc) *cobra.Command {
-	flags := newAccessFlags(cmd, tokenSettings...)
+	readAccess := bindAccess(cmd, tokenSettings...)
 	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of a node's admin listener")
 	timeout := cmd.Flags().Duration("timeout", adminTimeout, "how long to wait for the answer")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		access, err := flags.access(cmd)
+		access, err := readAccess()
 		if err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -29,7 +28,6 @@ whatever the figures are.`
 
 // benchmark holds the flags of foxmq bench.
 type benchmark struct {
-	exe       string // the binary that each node runs
 	workloads []string
 	targets   []string
 	addrs     []string
@@ -43,10 +41,7 @@ func newBench() *cobra.Command {
 	b := &benchmark{}
 	cmd := newCommand("bench", "Measure throughput and latency, and compare with Mosquitto if it is installed")
 	cmd.Long = benchLong
-	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if b.exe, err = os.Executable(); err != nil {
-			return fmt.Errorf("find own binary: %w", err)
-		}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		b.out, b.err = cmd.OutOrStdout(), cmd.ErrOrStderr()
 		ctx, stop := interruptible(cmd.Context())
 		defer stop()
@@ -126,9 +121,9 @@ func (b *benchmark) chooseTargets() ([]bench.Target, error) {
 	for _, name := range names {
 		switch name {
 		case targetOne:
-			chosen = append(chosen, b.clusterTarget(name, 1))
+			chosen = append(chosen, clusterTarget(name, 1))
 		case targetFour:
-			chosen = append(chosen, b.clusterTarget(name, 4))
+			chosen = append(chosen, clusterTarget(name, 4))
 		case bench.Reference:
 			path, err := findMosquitto()
 			if err != nil {

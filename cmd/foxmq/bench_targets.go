@@ -36,8 +36,8 @@ func runningTarget(addrs []string) bench.Target {
 }
 
 // clusterTarget returns a target that starts a cluster with the default settings.
-func (b *benchmark) clusterTarget(name string, nodes int) bench.Target {
-	start := func(ctx context.Context, s *processGroup) (broker bench.Broker, err error) {
+func clusterTarget(name string, nodes int) bench.Target {
+	return groupTarget(name, func(ctx context.Context, s *processGroup) (broker bench.Broker, err error) {
 		planned, err := planBenchNodes(nodes)
 		if err != nil {
 			return broker, err
@@ -45,7 +45,7 @@ func (b *benchmark) clusterTarget(name string, nodes int) bench.Target {
 		if err := writeDevBook(s.dir, planned); err != nil {
 			return broker, err
 		}
-		d := &dev{exe: b.exe, logFormat: "compact", err: &s.output}
+		d := &dev{logFormat: "compact", err: &s.output}
 		if err := d.start(ctx, s.group, s.dir, planned); err != nil {
 			return broker, err
 		}
@@ -55,8 +55,7 @@ func (b *benchmark) clusterTarget(name string, nodes int) bench.Target {
 			broker.PIDs = append(broker.PIDs, n.pid)
 		}
 		return broker, waitReady(ctx, planned)
-	}
-	return groupTarget(name, start)
+	})
 }
 
 // countEvents is a bench.EventCounter. It adds up the sequence numbers of the nodes' last events.
@@ -115,7 +114,7 @@ log_type warning
 `
 
 func mosquittoTarget(path string) bench.Target {
-	start := func(ctx context.Context, s *processGroup) (broker bench.Broker, err error) {
+	return groupTarget(bench.Reference, func(ctx context.Context, s *processGroup) (broker bench.Broker, err error) {
 		addr, next, err := freePort("tcp", firstPort())
 		if err != nil {
 			return broker, err
@@ -131,8 +130,7 @@ func mosquittoTarget(path string) bench.Target {
 		}
 		s.group.Go(process.Wait)
 		return bench.Broker{Addrs: []string{addr}, PIDs: []int{process.Process.Pid}}, waitListening(ctx, addr)
-	}
-	return groupTarget(bench.Reference, start)
+	})
 }
 
 func waitListening(ctx context.Context, addr string) error {

@@ -24,11 +24,6 @@ func newBridge() *cobra.Command {
 	)
 }
 
-// askBridges sends a request to a path below /v1/bridges, and decodes the answer unless into is nil.
-func askBridges(cmd *cobra.Command, node *adminClient, method, path string, body, into any) error {
-	return node.call(cmd.Context(), method, "/v1/bridges"+path, body, into)
-}
-
 func newBridgeApply() *cobra.Command {
 	var request admin.BridgeConfig
 	cmd := newCommand("apply [FILE]", "Configure the cluster's bridges from a file")
@@ -49,7 +44,7 @@ func newBridgeApply() *cobra.Command {
 		}
 		request.TOML = string(text)
 		var applied bridge.Applied
-		if err := askBridges(cmd, node, http.MethodPut, "/config", request, &applied); err != nil {
+		if err := node.call(cmd.Context(), http.MethodPut, "/v1/bridges/config", request, &applied); err != nil {
 			return err
 		}
 		say := func(what string, names []string) {
@@ -71,7 +66,7 @@ func newBridgeConfig() *cobra.Command {
 	cmd := newCommand("config", "Print the configuration of the cluster's bridges, in the format of "+spec.File)
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var answer admin.BridgeConfig
-		if err := askBridges(cmd, node, http.MethodGet, "/config", nil, &answer); err != nil {
+		if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges/config", nil, &answer); err != nil {
 			return err
 		}
 		_, err := io.WriteString(cmd.OutOrStdout(), answer.TOML)
@@ -82,7 +77,7 @@ func newBridgeConfig() *cobra.Command {
 func newBridgeSwitch(verb, short string) *cobra.Command {
 	return newAdminCommand(newCommand(verb+" NAME", short),
 		func(cmd *cobra.Command, node *adminClient, args []string) error {
-			return askBridges(cmd, node, http.MethodPut, "/"+pathSegment(args[0])+"/"+verb, nil, nil)
+			return node.call(cmd.Context(), http.MethodPut, "/v1/bridges/"+pathSegment(args[0])+"/"+verb, nil, nil)
 		})
 }
 
@@ -91,17 +86,17 @@ func newBridgeSkip() *cobra.Command {
 	var all, refused bool
 	cmd := newCommand("skip NAME", "Skip a bridge's oldest unsent message, or several")
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		path, query := "/"+pathSegment(args[0]), fmt.Sprint("all=", all)
+		path, query := "/v1/bridges/"+pathSegment(args[0]), fmt.Sprint("all=", all)
 		switch indexed := cmd.Flags().Changed("to"); {
 		case indexed && all || refused && (indexed || all):
 			return usagef("give only one of --to, --all and --refused")
 		case refused:
-			return askBridges(cmd, node, http.MethodDelete, path+"/refused", nil, nil)
+			return node.call(cmd.Context(), http.MethodDelete, path+"/refused", nil, nil)
 		case indexed:
 			query = fmt.Sprint("to=", to)
 		}
 		var loss bridge.Loss
-		if err := askBridges(cmd, node, http.MethodPost, path+"/skip?"+query, nil, &loss); err != nil {
+		if err := node.call(cmd.Context(), http.MethodPost, path+"/skip?"+query, nil, &loss); err != nil {
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "skipped the indexes %d to %d\n", loss.First, loss.Last)
@@ -118,7 +113,7 @@ func newBridgeList() *cobra.Command {
 	cmd := newCommand("list", "List the bridges with the node that runs each, and how far behind it is")
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var list bridge.Overview
-		if err := askBridges(cmd, node, http.MethodGet, "", nil, &list); err != nil {
+		if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges", nil, &list); err != nil {
 			return err
 		}
 		if !asJSON {

@@ -13,12 +13,12 @@ import (
 
 func newBridgeRefused() *cobra.Command {
 	var topic string
-	resend := newRefusedChange("resend", "Send refused messages again", func(cmd *cobra.Command, node *adminClient, name, id string) error {
+	resend := newRefusedChange("resend", "Send refused messages again", func(cmd *cobra.Command, node *adminClient, path, id string) error {
 		if id == "" && topic != "" {
 			return usagef("--topic is for one message: give its ID")
 		}
 		var done bridge.Resent
-		if err := askBridges(cmd, node, http.MethodPost, name+"/resend"+id+"?topic="+url.QueryEscape(topic), nil, &done); err != nil {
+		if err := node.call(cmd.Context(), http.MethodPost, path+"/resend"+id+"?topic="+url.QueryEscape(topic), nil, &done); err != nil {
 			return err
 		}
 		if fmt.Fprintf(cmd.OutOrStdout(), "sent again: %d\n", done.Sent); done.Kept > 0 {
@@ -28,14 +28,14 @@ func newBridgeRefused() *cobra.Command {
 	})
 	resend.Flags().StringVar(&topic, "topic", "", "`topic` to publish a refused inbound message on, instead of the one from the bridge's rules")
 	return newGroup("refused", "List, resend or delete the messages that bridges have set aside because they were refused", newRefusedList(), resend,
-		newRefusedChange("delete", "Delete refused messages", func(cmd *cobra.Command, node *adminClient, name, id string) error {
-			return askBridges(cmd, node, http.MethodDelete, name+"/refused"+id, nil, nil)
+		newRefusedChange("delete", "Delete refused messages", func(cmd *cobra.Command, node *adminClient, path, id string) error {
+			return node.call(cmd.Context(), http.MethodDelete, path+"/refused"+id, nil, nil)
 		}))
 }
 
 // newRefusedChange returns a command that acts on one or all of the refused messages that a bridge has set aside. The function run gets the
-// bridge's name and the message's id as escaped path segments with a leading slash. With --all, id is empty.
-func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, name, id string) error) *cobra.Command {
+// bridge's path in the API, and the message's id as an escaped path segment with a leading slash. With --all, id is empty.
+func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, path, id string) error) *cobra.Command {
 	var all bool
 	cmd := newAdminCommand(newCommand(verb+" NAME [ID]", short),
 		func(cmd *cobra.Command, node *adminClient, args []string) error {
@@ -43,9 +43,9 @@ func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adm
 				return usagef("give the bridge's name, and either an ID or --all")
 			}
 			if all {
-				return run(cmd, node, "/"+pathSegment(args[0]), "")
+				return run(cmd, node, "/v1/bridges/"+pathSegment(args[0]), "")
 			}
-			return run(cmd, node, "/"+pathSegment(args[0]), "/"+pathSegment(args[1]))
+			return run(cmd, node, "/v1/bridges/"+pathSegment(args[0]), "/"+pathSegment(args[1]))
 		})
 	cmd.Flags().BoolVar(&all, "all", false, "all messages that the bridge has set aside")
 	return cmd
@@ -58,7 +58,7 @@ func newRefusedList() *cobra.Command {
 		all := []bridge.Refusal{}
 		for query, more := (url.Values{"name": args, "limit": {"1000"}}), true; more; {
 			var page bridge.Refusals
-			if err := askBridges(cmd, node, http.MethodGet, "/refused?"+query.Encode(), nil, &page); err != nil {
+			if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges/refused?"+query.Encode(), nil, &page); err != nil {
 				return err
 			}
 			all, query["cursor"], more = append(all, page.Data...), []string{page.Cursor}, page.Cursor != ""

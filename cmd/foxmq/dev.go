@@ -33,7 +33,6 @@ const maxDevNodes = 32
 
 // dev is a temporary cluster on loopback. Its data is removed when it stops.
 type dev struct {
-	exe                              string // the binary that each node runs
 	nodes                            int
 	mqttPort, adminPort, clusterPort int           // ports of the first node; each further node adds 1
 	mqttHost, adminHost              string        // empty means loopback
@@ -64,12 +63,9 @@ func newDev() *cobra.Command {
 	d, settings := &dev{}, newDevSettings()
 	cmd := newCommand("dev", "Run a cluster on this machine, to try things out")
 	cmd.Long = devLong
-	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if d.nodes < 1 || d.nodes > maxDevNodes {
 			return usagef("--nodes %d: want 1 to %d", d.nodes, maxDevNodes)
-		}
-		if d.exe, err = os.Executable(); err != nil {
-			return fmt.Errorf("find own binary: %w", err)
 		}
 		d.out, d.err = cmd.OutOrStdout(), cmd.ErrOrStderr()
 		if err := settings.apply(d, cmd.Flags()); err != nil {
@@ -135,6 +131,10 @@ func writeDevBook(dir string, nodes []devNode) error {
 
 // start starts the nodes. The errgroup waits for every node that was started, even if start fails.
 func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, nodes []devNode) error {
+	exe, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find own binary: %w", err)
+	}
 	log := zapcore.Lock(zapcore.AddSync(d.err))
 	// Settings are passed as variables, since other users can see a command line. If a name repeats, the last value counts.
 	env := append([]string{"FOXMQ_ALLOW_ANONYMOUS_LOGIN=true"}, d.settings...)
@@ -150,7 +150,7 @@ func (d *dev) start(ctx context.Context, group *errgroup.Group, dir string, node
 		for j, addr := range n.listeners {
 			args = append(args, "--"+d.listeners[j].flag(), addr)
 		}
-		process, err := startChild(ctx, &prefixer{out: log, prefix: n.name + " | "}, env, d.exe, args...)
+		process, err := startChild(ctx, &prefixer{out: log, prefix: n.name + " | "}, env, exe, args...)
 		if err != nil {
 			return fmt.Errorf("start %s: %w", n.name, err)
 		}

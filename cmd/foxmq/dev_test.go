@@ -74,7 +74,7 @@ func newTestDev(t *testing.T, role string, out io.Writer, errs io.Writer) *dev {
 	t.Setenv("TMPDIR", t.TempDir())
 	port := freePorts(t, 6)
 	return &dev{
-		exe: os.Args[0], nodes: 3, mqttPort: port, adminPort: port + 3, clusterPort: 19793, logFormat: "compact",
+		nodes: 3, mqttPort: port, adminPort: port + 3, clusterPort: 19793, logFormat: "compact",
 		out: out, err: errs,
 	}
 }

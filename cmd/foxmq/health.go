@@ -23,7 +23,7 @@ its process answers. Restart a node only if --live fails, since a node that is n
 
 Without --admin-addr, the address comes from FOXMQ_ADMIN_ADDR, or from admin-addr in foxmq.toml of CONFIG_DIR (default foxmq.d). If
 neither is set and the node has fallen back to a free port because the default port was in use, that port is used.`
-	flags := newAccessFlags(cmd)
+	readAccess := bindAccess(cmd)
 	addr := cmd.Flags().String("admin-addr", admin.DefaultAddr, "`host:port` of the node's admin listener")
 	timeout := cmd.Flags().Duration("timeout", 2*time.Second, "how long to wait for the answer")
 	live := cmd.Flags().Bool("live", false, "check only that the process answers, to decide whether to restart it")
@@ -32,7 +32,7 @@ neither is set and the node has fallen back to a free port because the default p
 		if err := config.MergeEnv(cmd.Flags(), os.Getenv); err != nil {
 			return err
 		}
-		access, err := flags.access(cmd)
+		access, err := readAccess()
 		if err != nil {
 			return err
 		}

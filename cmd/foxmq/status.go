@@ -32,13 +32,13 @@ LAG is how many transactions a node is behind the most advanced node that was as
 same HASH. With --verbose, UNANSWERED is how many of the node's events the peer has not acknowledged yet, and DELAY is the
 node's estimate of how long a message takes to reach the peer.`,
 	}
-	flags := newAccessFlags(cmd, tokenSettings...)
+	readAccess := bindAccess(cmd, tokenSettings...)
 	verbose := cmd.Flags().BoolP("verbose", "v", false, "show each node's peers too")
 	again := cmd.Flags().BoolP("watch", "w", false, "refresh every second, until Ctrl-C")
 	asJSON := cmd.Flags().Bool("json", false, "print the nodes' complete status as JSON")
 	timeout := cmd.Flags().Duration("timeout", 2*time.Second, "how long to wait for the answers")
 	cmd.RunE = func(cmd *cobra.Command, addrs []string) error {
-		access, err := flags.access(cmd)
+		access, err := readAccess()
 		if err != nil {
 			return err
 		}

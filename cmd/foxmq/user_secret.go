@@ -162,7 +162,11 @@ func readNames(cmd *cobra.Command, path string) (names []string, err error) {
 }
 
 // withoutKnown removes the names of existing users, so that a command can be repeated. It prints how many it removed.
-func withoutKnown(cmd *cobra.Command, names []string, known map[string]bool) []string {
+func withoutKnown[U any](cmd *cobra.Command, names []string, existing []U, nameOf func(U) string) []string {
+	known := map[string]bool{}
+	for _, user := range existing {
+		known[nameOf(user)] = true
+	}
 	all := len(names)
 	names = slices.DeleteFunc(names, func(name string) bool { return known[users.Normal(name)] })
 	if len(names) < all {
@@ -191,11 +195,7 @@ func (f *secretFlags) addDevicesToFile(cmd *cobra.Command, path string, truncate
 		if files.UnlessMissing(err) != nil {
 			return err
 		}
-		known := map[string]bool{}
-		for _, user := range list {
-			known[user.Name] = true
-		}
-		if names = withoutKnown(cmd, names, known); len(names) == 0 {
+		if names = withoutKnown(cmd, names, list, func(u users.Entry) string { return u.Name }); len(names) == 0 {
 			return nil
 		}
 	}
@@ -225,10 +225,6 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *adminClient)
 	if err != nil {
 		return err
 	}
-	known := map[string]bool{}
-	for i := range list {
-		known[list[i].Name] = true
-	}
 	var (
 		mu     sync.Mutex // guards standard output, added and failed
 		added  int
@@ -236,7 +232,7 @@ func (f *secretFlags) addDevicesToCluster(cmd *cobra.Command, node *adminClient)
 	)
 	group, ctx := errgroup.WithContext(cmd.Context())
 	group.SetLimit(requestsAtATime)
-	for _, name := range withoutKnown(cmd, names, known) {
+	for _, name := range withoutKnown(cmd, names, list, func(u admin.User) string { return u.Name }) {
 		group.Go(func() error {
 			if ctx.Err() != nil {
 				return nil
