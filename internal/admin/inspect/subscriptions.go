@@ -100,10 +100,7 @@ func (c *Cluster) localSubscriptions() source[SubscriptionQuery, Subscription] {
 	return source[SubscriptionQuery, Subscription]{
 		scan: func(_ *replica.Machine, q *SubscriptionQuery, goOn func() bool, found func(key)) {
 			for v := range candidates(q, b.Views(), b.Subscribers, b.View) {
-				if q.matchesClient(v.ID(), self) && !q.visit(v.ID(), v.Subscriptions(), goOn, found) {
-					return
-				}
-				if !goOn() {
+				if q.matchesClient(v.ID(), self) && !q.visit(v.ID(), v.Subscriptions(), goOn, found) || !goOn() {
 					return
 				}
 			}
@@ -127,10 +124,8 @@ func (*Cluster) storedSubscriptions([]int) source[SubscriptionQuery, Subscriptio
 				return
 			}
 			for v := range candidates(q, m.ViewSessions(), m.Subscribers, m.ViewSession) {
-				if v.Subscriptions > 0 && q.matchesClient(v.ClientID, v.Node) && !q.visit(v.ClientID, m.ViewSubscriptions(v.ClientID), goOn, found) {
-					return
-				}
-				if !goOn() {
+				wanted := v.Subscriptions > 0 && q.matchesClient(v.ClientID, v.Node)
+				if wanted && !q.visit(v.ClientID, m.ViewSubscriptions(v.ClientID), goOn, found) || !goOn() {
 					return
 				}
 			}

@@ -33,8 +33,10 @@ func (e entry) check(name string) error {
 		return fmt.Errorf("the name %s is reserved for the node's own token: choose another", name)
 	case !validHash.MatchString(e.SHA256):
 		return errors.New("sha256: want the token's hash in 64 hexadecimal digits, as foxmq token add writes it")
+	case e.Role != Administrator && e.Role != Viewer && e.Role != Publisher:
+		return fmt.Errorf("role %q: want administrator, viewer or publisher", e.Role)
 	}
-	return e.Role.Check()
+	return nil
 }
 
 // parse reads a file's content, and reports all mistakes.

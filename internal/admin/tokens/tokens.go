@@ -11,7 +11,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"sync/atomic"
 
 	"go.uber.org/zap"
@@ -28,14 +27,6 @@ const (
 	Viewer        Role = "viewer"        // read everything except payloads, backups and the bridges' configuration
 	Publisher     Role = "publisher"     // publish, and nothing else
 )
-
-// Check returns an error if there is no such role.
-func (r Role) Check() error {
-	if r != Administrator && r != Viewer && r != Publisher {
-		return fmt.Errorf("role %q: want administrator, viewer or publisher", r)
-	}
-	return nil
-}
 
 // Caller is the holder of a token.
 type Caller struct {

@@ -98,7 +98,7 @@ func clock(t time.Time) string { return t.UTC().Format("15:04:05.000 UTC") }
 var formats = template.FuncMap{
 	"count": count, "plural": plural, "compact": compact, "size": size, "span": span, "seconds": seconds, "when": when,
 	"clock": clock, "colour": colour, "short": short, "preview": preview, "dump": dump, "digest": digest,
-	"long": long, "millis": millis, "link": link, "lasted": lasted, "sentence": sentence, "tone": tone,
+	"long": long, "millis": millis, "link": link, "lasted": lasted, "sentence": sentence, "tone": tone, "above": above, "room": room,
 	"list": func(items ...any) []any { return items },
 }
 

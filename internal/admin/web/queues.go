@@ -9,14 +9,10 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
-	"github.com/foxmq/foxmq/internal/util/container"
 )
 
-// queue is a row of the queues page.
-type queue struct{ admin.Queue }
-
-// Room returns the meter for the number or the size of the queue's messages, whichever is nearer to its limit.
-func (q queue) Room() meter {
+// room returns the meter for the number or the size of the queue's messages, whichever is nearer to its limit.
+func room(q admin.Queue) meter {
 	messages := meter{Limit: inspect.Limit{Name: "messages", Used: int64(q.Waiting + q.InFlight), Max: int64(q.MaxMessages), Cluster: true}}
 	bytes := meter{Limit: inspect.Limit{Name: "size", Used: int64(q.Bytes), Max: int64(q.MaxBytes), Bytes: true, Cluster: true}}
 	if bytes.Percent() > messages.Percent() {
@@ -28,8 +24,7 @@ func (q queue) Room() meter {
 func queues(v *visit) (any, error) {
 	all, err := get[admin.QueueList](v, "/v1/queues")
 	found := slices.DeleteFunc(all.Queues, func(q admin.Queue) bool { return !strings.Contains(q.Name, v.Query.Get("like")) })
-	rows := container.Map(found, func(q admin.Queue) queue { return queue{q} })
-	return paginate(v, rows, pageRows), err
+	return paginate(v, found, pageRows), err
 }
 
 func setQueue(v *visit) (next, outcome string, err error) {

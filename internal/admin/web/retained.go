@@ -25,9 +25,7 @@ type level struct {
 	Open   *level // the expanded branch; nil if this is the selected level
 }
 
-// Up returns the parent's prefix.
-func (l *level) Up() string { return above(l.Prefix) }
-
+// above returns the parent of a prefix.
 func above(prefix string) string {
 	return prefix[:strings.LastIndex(strings.TrimSuffix(prefix, "/"), "/")+1]
 }
