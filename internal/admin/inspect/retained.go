@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -70,7 +71,7 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 			cursor = found[len(found)-1].Message.Topic
 		default:
 			found = append(found, r)
-			bytes += len(r.Message.Topic) + len(r.ClientID) + len(r.Message.Properties) + min(len(r.Message.Payload), q.PayloadLimit)
+			bytes += q.rowBytes(&r)
 		}
 		return cursor == ""
 	}
@@ -85,6 +86,12 @@ func (c *Cluster) Retained(ctx context.Context, q *RetainedQuery) (Scroll[Messag
 	}, nil)
 	page.Data = container.Map(found, func(r replica.Retained) Message { return c.showRetained(&r, q.Payloads) })
 	return page, err
+}
+
+// rowBytes returns how much a retained message counts towards maxPageBytes.
+func (p Payloads) rowBytes(r *replica.Retained) int {
+	user := cmp.Or(r.Message.Sender, &replica.Sender{}).User
+	return len(r.Message.Topic) + len(r.ClientID) + len(user) + len(r.Message.Properties) + min(len(r.Message.Payload), p.PayloadLimit)
 }
 
 // RetainedMessage returns the retained message of a topic, whole, or ErrNotFound.
@@ -169,7 +176,7 @@ func (c *Cluster) Topics(ctx context.Context, q *TopicQuery) (Scroll[Branch], er
 				page.Meta = scrolled(m, r.Message.Topic)
 				return
 			}
-			page.Data, bytes = append(page.Data, *b), bytes+3*len(b.Topic)+q.PayloadLimit
+			page.Data, bytes = append(page.Data, *b), bytes+2*len(b.Topic)+q.rowBytes(&r)
 		}
 	}, nil)
 	return page, err

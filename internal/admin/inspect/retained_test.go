@@ -1,0 +1,49 @@
+package inspect
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+type machineState struct {
+	State
+	machine *replica.Machine
+}
+
+func (machineState) Restored() bool { return true }
+
+func (s machineState) Do(f func(*replica.Machine)) error {
+	f(s.machine)
+	return nil
+}
+
+func TestLongClientIDsShortenAPageOfTopics(t *testing.T) {
+	const messages = 400
+	m, id := replica.New(1, replica.DefaultLimits), strings.Repeat("c", 65535)
+	apply := func(cmd replica.Command) {
+		m.Apply(1, 0, cmd.Append(replica.Header{Incarnation: 1, Number: m.Index()}.Append(nil)), &replica.Result{})
+	}
+	apply(&replica.Connect{Connection: 1, ClientID: id})
+	for i := range messages {
+		apply(&replica.Publish{Connection: 1, Message: replica.Message{Topic: strconv.Itoa(i), Payload: []byte("x"), Retain: true}})
+	}
+	c := New(Config{State: machineState{machine: m}, Members: rpc.New(rpc.Config{})})
+	q, listed := &TopicQuery{Scrolling: Scrolling{Limit: maxLimit}}, 0
+	for more := true; more; {
+		page, err := c.Topics(t.Context(), q)
+		if err != nil || len(page.Data) == 0 || page.Data[0].Message.From != id {
+			t.Fatalf("%d rows: %v", len(page.Data), err)
+		}
+		if bytes := len(page.Data) * len(id); bytes > maxPageBytes+len(id) {
+			t.Errorf("a page has %d bytes of client ids", bytes)
+		}
+		listed, q.Cursor, more = listed+len(page.Data), page.Meta.Cursor, page.Meta.HasNext
+	}
+	if listed != messages {
+		t.Errorf("%d of %d topics are listed", listed, messages)
+	}
+}
