@@ -70,7 +70,7 @@ type hit struct {
 }
 
 // The clients' writer goroutines are woken whenever dispatcher.work reaches wakeEvery, so that they keep up with a long batch of results.
-const wakeEvery = 4096
+const wakeEvery = 8192
 
 // Applied handles results of the stream. The node calls it on its apply goroutine. It never waits for a client, and keeps no
 // reference to the results, except to their messages.
