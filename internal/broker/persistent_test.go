@@ -273,8 +273,9 @@ func TestSubscriptionsOfAPersistentSessionAreOrdered(t *testing.T) {
 			p.gets("UNSUBACK #2")
 		}
 		p.publish("a", "x", 1, 1)
+		p.gets("PUBACK #1", `PUBLISH a "x"`)
 		p.publish("b", "x", 1, 2)
-		p.gets("PUBACK #1", "PUBACK #2", `PUBLISH a "x"`)
+		p.gets("PUBACK #2")
 	})
 }
 

@@ -46,7 +46,11 @@ var timeProperty = regexp.MustCompile(` (foxmq-)?time=\S+`)
 // getsUntimed is like gets, but ignores foxmq-time. A text that ends with … need only begin the packet's description.
 func (p *peer) getsUntimed(want ...string) {
 	p.kit.t.Helper()
-	got := p.take()
+	p.compareUntimed(p.take(), want...)
+}
+
+func (p *peer) compareUntimed(got []string, want ...string) {
+	p.kit.t.Helper()
 	for i := range got {
 		got[i] = strings.Join(strings.Fields(timeProperty.ReplaceAllString(got[i], "")), " ")
 	}
@@ -258,7 +262,8 @@ func TestResults(t *testing.T) {
 		p.getsUntimed(result(`{"ok":false,"code":131,"topic":"k","reason":"foxmq-once: want one ID of 1 to 64 bytes"}`, ""))
 		for _, denied := range [][2]string{{"secret", "once=b"}, {"k", "if=absent secret"}, {"blind", "if=absent"}, {"$foxmq/first/blind", "once=b"}} {
 			p.store(denied[0], "1", 1, "reply=1", denied[1])
-			p.getsUntimed("PUBACK #1 87", `PUBLISH $foxmq/result "{\"ok\":false,\"code\":135,…`)
+			either := slices.Sorted(slices.Values(p.take())) // the result of a refusal by the node may overtake its PUBACK
+			p.compareUntimed(either, "PUBACK #1 87", `PUBLISH $foxmq/result "{\"ok\":false,\"code\":135,…`)
 		}
 	})
 }
