@@ -117,19 +117,6 @@ func provenName(conn net.Conn) string {
 	return ""
 }
 
-// addressOf returns a connection's remote address, zero if unknown.
-func addressOf(conn net.Conn) netip.Addr {
-	remote := conn.RemoteAddr()
-	if known, ok := remote.(interface{ AddrPort() netip.AddrPort }); ok {
-		return known.AddrPort().Addr().Unmap().WithZone("")
-	}
-	if remote == nil {
-		return netip.Addr{}
-	}
-	parsed, _ := netip.ParseAddrPort(remote.String()) // zero if it is not an IP address
-	return parsed.Addr().Unmap().WithZone("")
-}
-
 // ErrPass is returned by Hooks.Authenticate and Config.Accounts to leave the decision to the next source of logins.
 var ErrPass = errors.New("the login is left to the next source of users")
 

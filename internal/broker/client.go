@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker/hookcall"
 	"github.com/foxmq/foxmq/internal/broker/netio"
 	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/listener/iplimit"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
@@ -94,7 +95,7 @@ type client struct {
 }
 
 func newClient(b *Broker, conn net.Conn) *client {
-	c := &client{broker: b, conn: conn, address: addressOf(conn), number: b.numbers.Add(1), since: b.elapsed(), initialLimits: b.limits.Load()}
+	c := &client{broker: b, conn: conn, address: iplimit.Address(conn), number: b.numbers.Add(1), since: b.elapsed(), initialLimits: b.limits.Load()}
 	c.handshake.admission = &admission{admitted: make(chan struct{})}
 	c.handshake.ctx, c.handshake.cancel = context.WithCancel(context.Background())
 	c.handshake.client, c.publisher.client, c.releaser.client = c, c, c

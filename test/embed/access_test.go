@@ -201,3 +201,14 @@ func TestATrustedNetworkNeedsNoPassword(t *testing.T) {
 		c.Expect("PINGRESP", &mqtt.Pingreq{})
 	}
 }
+
+func TestTheNameOfAUnixSocketIsNoAddress(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	put(t, dir, "users.toml", "[[access]]\naction = 'trust'\nnetworks = ['192.0.2.0/24']\n")
+	s, _ := run(t, foxmq.Options{Dir: dir, UnixSocket: "socket"})
+	ready(t, s)
+	conn, err := net.DialUnix("unix", &net.UnixAddr{Name: "192.0.2.1:1"}, &net.UnixAddr{Name: "socket"})
+	kit.Must(t, err)
+	enter(t, conn, "c", "admin", "", mqtt.BadUserNameOrPassword)
+}

@@ -57,11 +57,15 @@ func (g *Guard) leave(who netip.Prefix) {
 
 // Address returns a connection's remote IP address, or zero if it has none.
 func Address(c net.Conn) netip.Addr {
-	known, ok := c.RemoteAddr().(interface{ AddrPort() netip.AddrPort })
-	if !ok {
-		return netip.Addr{}
+	var at netip.AddrPort
+	switch remote := c.RemoteAddr().(type) {
+	case nil, *net.UnixAddr: // a client chooses the name of its Unix socket, and could choose one that looks like an address
+	case interface{ AddrPort() netip.AddrPort }:
+		at = remote.AddrPort()
+	default:
+		at, _ = netip.ParseAddrPort(remote.String()) // zero if it is not an IP address
 	}
-	return known.AddrPort().Addr().Unmap().WithZone("")
+	return at.Addr().Unmap().WithZone("")
 }
 
 // conn is a connection that is counted until it is closed.
