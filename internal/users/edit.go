@@ -177,7 +177,7 @@ func Remove(path, name string) error {
 
 // SetHash replaces a user's password hash, and keeps everything else, including the user's limits.
 func SetHash(path, name, text string) error {
-	h, err := passwords.ParseArgon2id(text)
+	h, err := passwords.Parse(text) // rewrite refuses a kind of hash that the file cannot have
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/foxmq/foxmq/internal/users/passwords"
 )
 
 // spellings are ways to write a file with alice, bob and carol, where H is a hash of each one's name.
@@ -131,6 +133,18 @@ func TestRewriteChangesNothingOnAnError(t *testing.T) {
 			if data, _ := os.ReadFile(path); string(data) != test.before {
 				t.Errorf("%s: the file holds %q", what, data)
 			}
+		}
+	}
+}
+
+func TestSetHashTurnsSCRAMOnAndOff(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "users.toml")
+	if err := Add(path, Credential{"bob", cheap("a")}); err != nil {
+		t.Fatal(err)
+	}
+	for _, hash := range []string{passwords.NewSCRAM([]byte("b")), passwords.NewSCRAM([]byte("c")), cheap("d")} {
+		if err := SetHash(path, "bob", hash); err != nil || readFile(t, path) != Record("bob", hash) {
+			t.Errorf("%v; the file has %q, want the hash %s", err, readFile(t, path), hash)
 		}
 	}
 }
