@@ -22,11 +22,14 @@ func IsBirth(name string) bool {
 // Births turns a name or filter that matches certificates into one that matches their births. A prefix such as $share/GROUP/ stays. For
 // any other name or filter it returns "".
 func Births(filter string) string {
-	group, levels, ok := strings.Cut(filter, "$sparkplug/")
+	group := "" // found by its position, since a client may name its group $sparkplug
+	if parts := strings.SplitAfterN(filter, "/", 3); parts[0] == SharePrefix || parts[0] == QueuePrefix {
+		group = parts[0] + parts[1]
+	}
+	levels, ok := strings.CutPrefix(filter[len(group):], "$sparkplug/")
 	second, births, _ := strings.Cut(levels, "/")
 	switch {
-	case !ok || group != "" && (group[0] != '$' || strings.Count(group, "/") != 2):
-	case second != "#" && second != "+" && second != "certificates":
+	case !ok, second != "#" && second != "+" && second != "certificates":
 	case second == "#" || births == "#":
 		return group + "spBv1.0/#"
 	case births != "":
