@@ -49,7 +49,7 @@ func readReply(contentType string, body []byte) (r reply, err error) {
 		if form.Has("expire_at") {
 			r.ExpireAt = new(json.Number(form.Get("expire_at")))
 		}
-		if form.Has("acl") {
+		if form.Has("acl") || strings.Contains("&"+form.Encode(), "&acl%5B") { // PHP and Rails write a list as acl[…]=…
 			err = errors.New("a form cannot have acl; answer with JSON")
 		}
 	default:
