@@ -28,6 +28,8 @@ agreement) ## conditional writes and the handover of a lock on hosts 5 ms apart,
   speed TestAgreement foxmq "$@" ;;
 memory) ## a node's memory for each connection, offline session and retained message; 1 minute
   speed TestMemory foxmq "$@" ;;
+endurance) ## whether memory, goroutines, files and disk of four nodes stay level at half load; 1 hour
+  speed TestEndurance foxmq "$@" ;;
 peers) ## one and four nodes beside Mosquitto, Mochi and three NATS servers; 6 minutes
   CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" ./mochi tool
   speed TestPeers foxmq "$@" ;;

@@ -17,6 +17,7 @@ type figure struct {
 
 func count(v float64) string     { return bench.Thousands(int(math.Round(v))) }
 func perSecond(v float64) string { return count(v) + "/s" }
+func megabytes(v float64) string { return fmt.Sprintf("%.0f MB", v/1e6) }
 func seconds(v float64) string   { return bench.ShortTime(time.Duration(v * float64(time.Second))) }
 
 // number formats with about three digits, and 0 as a dash.

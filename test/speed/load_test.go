@@ -29,7 +29,7 @@ var (
 	p99       = figure{"p99", seconds}
 	cost      = figure{"CPU/100,000", seconds}
 	loadCost  = figure{"generator's", seconds}
-	memory    = figure{"memory", scaled(1e-6, "%.0f MB")}
+	memory    = figure{"memory", megabytes}
 	elapsed   = figure{"took", seconds}
 	lost      = figure{"lost", count}
 )

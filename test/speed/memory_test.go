@@ -20,7 +20,7 @@ func TestMemory(t *testing.T) {
 }
 
 var (
-	atStart = figure{"at the start", scaled(1e-6, "%.0f MB")}
+	atStart = figure{"at the start", megabytes}
 	perItem = figure{"each", scaled(1e-3, "%.1f kB")}
 )
 

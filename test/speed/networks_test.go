@@ -37,7 +37,7 @@ var (
 	clusterPackets = figure{"packets a message", number}
 	clusterCPU     = figure{"CPU a message", seconds}
 	clusterCores   = figure{"cores", number}
-	nodeMemory     = figure{"resident", scaled(1e-6, "%.0f MB")}
+	nodeMemory     = figure{"resident", megabytes}
 )
 
 var networkTrials = []trial{

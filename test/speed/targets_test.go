@@ -35,8 +35,8 @@ type broker struct {
 	etcd    bool             // it speaks gRPC instead of MQTT
 }
 
-// foxmq is a cluster of a program with its default settings.
-func foxmq(name, title, path string, nodes int) target {
+// foxmq is a cluster of a program with its default settings, except for the flags.
+func foxmq(name, title, path string, nodes int, flags ...string) target {
 	return target{name, title, "log on disk, `flush`", func(t *testing.T, between link) broker {
 		config := cluster.Config{Nodes: nodes, Behind: between.Delay > 0}
 		for i := range nodes { // they start when the delay is set, so that they never measure a shorter one
@@ -47,7 +47,7 @@ func foxmq(name, title, path string, nodes int) target {
 			b.cluster.Network.SetAll(cluster.Link{Delay: between.Delay})
 		}
 		for i, node := range b.cluster.Nodes {
-			node.Start()
+			node.Start(flags...)
 			b.Addrs, b.PIDs = append(b.Addrs, node.MQTT), append(b.PIDs, b.cluster.Pid(i))
 		}
 		for _, node := range b.cluster.Nodes {
