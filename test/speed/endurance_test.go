@@ -18,7 +18,7 @@ import (
 
 var enduranceMinutes = flag.Int("minutes", 60, "`number` of minutes that OF=endurance runs")
 
-// resources are the metrics that must not grow under a steady load.
+// resources are the metrics in which a leak would show. They are printed, not asserted.
 var resources = []struct {
 	metric string
 	figure
