@@ -94,11 +94,13 @@ func (s *releaser) applied(d *dispatcher, r *replica.Result) {
 		return
 	}
 	o, answer := &s.client.outbox, &mqtt.Pubcomp{PacketID: r.Token.PacketID}
-	if r.Outcome == replica.Unknown {
+	// Only the state machine knows a PUBLISH of an earlier connection, and only this connection knows one that was not ordered.
+	known := r.Outcome != replica.Unknown
+	o.whileConnected(func() { known = o.session.Release(answer.PacketID) == nil || known })
+	if !known {
 		d.broker.counters.UnknownAcks.Add(1)
 		answer.Code = mqtt.PacketIdentifierNotFound
 	}
-	o.whileConnected(func() { _ = o.session.Release(answer.PacketID) }) // fails if the PUBLISH came on an earlier connection
 	o.sendControl(answer)
 }
 

@@ -242,6 +242,23 @@ func TestANodeDoesNotRefuseARepetition(t *testing.T) {
 	})
 }
 
+// The node acknowledges the repetition itself, so the state machine never sees its packet identifier.
+func TestAnUnorderedRepetitionIsCompleted(t *testing.T) {
+	rules := only(users.Rule{Allow: true, Publish: true, Filter: "k"})
+	playAgreement(t, broker.Config{Permissions: rules}, func(k *kit) {
+		for _, p := range []*peer{k.join("local", mqtt.V5), k.join("persistent", mqtt.V5, resuming)} {
+			p.store("k", "v", 1, "once=a")
+			p.take()
+			p.store("secret", "v", 2, "once=a")
+			p.getsUntimed("PUBREC #1 foxmq-index=…")
+			p.pubrel(1)
+			p.gets("PUBCOMP #1")
+			p.pubrel(1)
+			p.gets("PUBCOMP #1 92")
+		}
+	})
+}
+
 func TestResults(t *testing.T) {
 	rules := only(reads("k"), users.Rule{Allow: true, Publish: true, Filter: "k"}, users.Rule{Allow: true, Publish: true, Filter: "blind"})
 	playAgreement(t, broker.Config{Permissions: rules}, func(k *kit) {
