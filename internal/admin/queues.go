@@ -103,6 +103,8 @@ func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
 		return badRequest("name: want up to %d bytes without / + #, not ending with %s", topic.MaxQueueName, topic.DeadSuffix)
 	case b.Filter != "" && !topic.ValidQueueFilter(b.Filter):
 		return badRequest("filter: want one such as jobs/#, without $queue/ or $to/")
+	case topic.IsNotice(b.Filter):
+		return badRequest("filter: only subscribers get the cluster's notices, so the queue would stay empty; subscribe without a queue")
 	case b.AtLimit != "" && policy == 0:
 		return badRequest("at_limit: want drop or refuse")
 	case !set.Valid():

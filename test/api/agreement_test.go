@@ -52,6 +52,9 @@ func TestAgreement(t *testing.T) {
 	b.enter(mqtt.Connect{ClientID: "owner", KeepAlive: 600}, "$foxmq/claim/task/1", "$foxmq/claim/task/2", "$foxmq/claim/zone")
 	a.enter(mqtt.Connect{ClientID: "heir", KeepAlive: 600}, "$foxmq/claim/task/1")
 	a.as(viewer).expect("GET /v1/messages?filter=$foxmq/claim/zone", "", 400, "")
+	for _, filter := range []string{"presence/#", "holder/+", "claim/zone", "result", "snapshot"} {
+		a.expect("PUT /v1/queues/q", `{"filter": "$foxmq/`+filter+`"}`, 400, "only subscribers get")
+	}
 	page := get[inspect.ClaimList](a, "/v1/claims?prefix=task/&limit=1")
 	if c := page.Claims[0]; page.Total != 3 || c.Name != "task/1" || c.Holder != "owner" || c.Node != 3 || c.Waiting != 1 || c.Lease != 1200 {
 		t.Errorf("got %+v", page)
