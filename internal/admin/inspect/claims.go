@@ -48,19 +48,20 @@ func (c *Cluster) Claims(ctx context.Context, q *ClaimQuery) (ClaimList, error) 
 				list.Cursor = v.Name
 				return
 			}
-			list.Claims = append(list.Claims, c.showClaim(&v))
+			list.Claims = append(list.Claims, c.showClaim(&v, m.Gaps()))
 			from, bytes = v.Name+"\x00", bytes+len(v.Name)+len(v.ClientID)+len(v.User)
 		}
 	}, nil)
 	return list, err
 }
 
-func (c *Cluster) showClaim(v *replica.ClaimView) Claim {
+// showClaim subtracts the gaps from the consensus times of v, because SystemTime adds them.
+func (c *Cluster) showClaim(v *replica.ClaimView, gaps int64) Claim {
 	if v.Token == 0 {
-		return Claim{Name: v.Name, Node: -1, VacantUntil: c.cfg.State.SystemTime(v.VacantUntil), Waiting: v.Waiting}
+		return Claim{Name: v.Name, Node: -1, VacantUntil: c.cfg.State.SystemTime(v.VacantUntil - gaps), Waiting: v.Waiting}
 	}
 	return Claim{
 		Name: v.Name, Holder: v.ClientID, User: v.User, Node: v.Node, Token: v.Token,
-		Since: c.cfg.State.SystemTime(v.Since), Lease: v.Lease.Seconds(), Waiting: v.Waiting,
+		Since: c.cfg.State.SystemTime(v.Since - gaps), Lease: v.Lease.Seconds(), Waiting: v.Waiting,
 	}
 }

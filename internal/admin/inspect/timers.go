@@ -36,7 +36,7 @@ func (c *Cluster) Timers(_ context.Context, q *TimerQuery) (TimerList, error) {
 		list.Total = m.Counts().Timers
 		for t := range m.ViewTimers() {
 			msg, from := t.Message, t.Message.Sender
-			list.Timers = append(list.Timers, Timer{t.ID, t.Name, c.cfg.State.SystemTime(t.Due), msg.Topic, len(msg.Payload), from.User, from.ClientID})
+			list.Timers = append(list.Timers, Timer{t.ID, t.Name, c.cfg.State.SystemTime(t.Due - m.Gaps()), msg.Topic, len(msg.Payload), from.User, from.ClientID})
 			if bytes += len(t.Name) + len(msg.Topic) + len(from.User) + len(from.ClientID); len(list.Timers) == q.Limit || bytes > maxPageBytes {
 				return
 			}

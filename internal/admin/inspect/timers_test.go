@@ -1,0 +1,64 @@
+package inspect
+
+import (
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/gossip/rpc"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// SystemTime adds the gaps, as a node does.
+func (s machineState) SystemTime(at int64) time.Time { return time.Unix(0, at+s.machine.Gaps()) }
+
+// risen is a cluster of one node at the level that has timers and claims, with one connection.
+type risen struct {
+	*Cluster
+	t       *testing.T
+	machine *replica.Machine
+	now     time.Time
+}
+
+func newRisen(t *testing.T) *risen {
+	m := replica.New(1, replica.DefaultLimits)
+	m.Trust(func(*event.LevelPromise) bool { return true })
+	r := &risen{New(Config{State: machineState{machine: m}, Members: rpc.New(rpc.Config{})}), t, m, time.Unix(1, 0)}
+	r.apply(&replica.Rise{Level: level.Shares, Promises: []event.LevelPromise{{Level: level.Shares, Time: r.now.UnixNano()}}})
+	r.apply(&replica.Connect{Connection: 1, ClientID: "c"})
+	return r
+}
+
+func (r *risen) apply(cmd replica.Command) {
+	r.t.Helper()
+	var res replica.Result
+	r.machine.Apply(r.now.UnixNano(), 0, cmd.Append(replica.Header{Incarnation: 1, Number: r.machine.Index()}.Append(nil)), &res)
+	if res.Outcome != replica.Applied {
+		r.t.Fatalf("%T: %v", cmd, res.Outcome)
+	}
+}
+
+func (r *risen) setTimer(delay time.Duration) {
+	r.apply(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{Timer: &replica.Timer{Delay: delay}}})
+}
+
+func TestListedTimesCountALongPauseOnce(t *testing.T) {
+	r := newRisen(t)
+	r.now = r.now.Add(2 * time.Hour)
+	r.setTimer(time.Minute)
+	if list, err := r.Timers(t.Context(), &TimerQuery{Limit: 1}); err != nil || list.Timers[0].DueAt.Sub(r.now) != time.Minute {
+		t.Errorf("at %v: %+v, %v", r.now, list, err)
+	}
+	r.apply(&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$foxmq/claim/x"}}, Lease: &replica.Lease{Length: time.Minute}})
+	since, q := r.now, &ClaimQuery{Scrolling: Scrolling{Limit: 1}}
+	r.now = r.now.Add(2 * time.Hour)
+	r.setTimer(time.Minute)
+	if list, err := r.Claims(t.Context(), q); err != nil || !list.Claims[0].Since.Equal(since) {
+		t.Errorf("held since %v: %+v, %v", since, list, err)
+	}
+	r.apply(&replica.Disconnect{ClientID: "c"})
+	if list, err := r.Claims(t.Context(), q); err != nil || list.Claims[0].VacantUntil.Sub(r.now).Truncate(time.Minute) != time.Minute {
+		t.Errorf("vacant at %v: %+v, %v", r.now, list, err)
+	}
+}
