@@ -39,8 +39,8 @@ func newTimers() *cobra.Command {
 				fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\t%s\t%d\n", m.ID, m.DueAt.Format(time.RFC3339),
 					printable(m.Topic), printable(cmp.Or(m.Name, "-")), printable(cmp.Or(m.User, "-")), printable(m.ClientID), m.Size)
 			}
-			if len(list.Timers) < list.Total {
-				defer warn(cmd.ErrOrStderr(), fmt.Sprintf("only the first %d of %d are listed", len(list.Timers), list.Total))
+			if list.Cursor != "" {
+				defer warn(cmd.ErrOrStderr(), fmt.Sprintf("only the first %d of %d are listed; GET /v1/timers?cursor=%s continues", len(list.Timers), list.Total, list.Cursor))
 			}
 			return t.Flush()
 		})

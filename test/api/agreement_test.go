@@ -42,6 +42,10 @@ func TestAgreement(t *testing.T) {
 	if len(timers.Timers) != 1 || timers.Total != 2 || timers.Timers[0].Name != "t" || timers.Timers[0].Size != 3 {
 		t.Fatalf("got %+v", timers)
 	}
+	if next := get[inspect.TimerList](a, "/v1/timers?cursor="+timers.Cursor); len(next.Timers) != 1 || next.Timers[0].Topic != "later" || next.Cursor != "" {
+		t.Errorf("the next page: %+v", next)
+	}
+	a.expect("GET /v1/timers?cursor=1-2x", "", 400, "previous page")
 	b.expect(fmt.Sprint("DELETE /v1/timers/", timers.Timers[0].ID), "", 204, "")
 	b.expect(fmt.Sprint("DELETE /v1/timers/", timers.Timers[0].ID), "", 404, "")
 	listed := command(t, "timers", "--admin-addr", b.Admin, "--admin-token", b.token)

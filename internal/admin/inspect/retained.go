@@ -17,9 +17,9 @@ import (
 // maxPageBytes limits the size of a page of retained messages, even if it then has fewer rows than requested.
 const maxPageBytes = 16 << 20
 
-// Scrolling selects a page of a list that is sorted by topic.
+// Scrolling selects a page of a list that has a cursor.
 type Scrolling struct {
-	Cursor string `query:"cursor" jsonschema:"meta.cursor of the previous page"`
+	Cursor string `query:"cursor" jsonschema:"the cursor of the previous page"`
 	Limit  int    `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"the number of rows on a page"`
 }
 

@@ -2,14 +2,26 @@ package inspect
 
 import (
 	"context"
+	"fmt"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
-// TimerQuery asks for the timers that are due first.
+// TimerQuery selects a page of timers.
 type TimerQuery struct {
-	Limit int `query:"limit" default:"100" from:"1" to:"10000" jsonschema:"how many timers are listed"`
+	Scrolling
+	from replica.TimerView
+}
+
+// Check reads the cursor.
+func (q *TimerQuery) Check() error {
+	if _, err := fmt.Sscanf(q.Cursor, "%d-%d\n", &q.from.Deadline, &q.from.ID); err != nil && q.Cursor != "" {
+		return fmt.Errorf("cursor %.50q: want that of the previous page", q.Cursor)
+	}
+	return nil
 }
 
 // Timer is a message that the cluster will publish later.
@@ -23,24 +35,42 @@ type Timer struct {
 	ClientID string    `json:"clientid"`
 }
 
-// TimerList has the timers that are due first.
+// TimerList is a page of timers.
 type TimerList struct {
 	Timers []Timer `json:"timers" jsonschema:"the earliest first"`
+	Cursor string  `json:"cursor,omitzero" jsonschema:"asks for the next page, if there is one"`
 	Total  int     `json:"total" jsonschema:"all timers of the cluster"`
 }
 
-// Timers returns the timers that are due first.
-func (c *Cluster) Timers(_ context.Context, q *TimerQuery) (TimerList, error) {
+// Timers returns a page of timers. The query must have passed Check.
+func (c *Cluster) Timers(ctx context.Context, q *TimerQuery) (TimerList, error) {
 	list, bytes := TimerList{Timers: []Timer{}}, 0
-	err := c.withState(func(m *replica.Machine) {
+	var first []replica.TimerView // after each step, the page so far and the first timer of the next page
+	last := replica.TimerView{Deadline: math.MaxInt64}
+	err := c.walk(ctx, func(m *replica.Machine, goOn func() bool) {
 		list.Total = m.Counts().Timers
 		for t := range m.ViewTimers() {
-			msg, from := t.Message, t.Message.Sender
-			list.Timers = append(list.Timers, Timer{t.ID, t.Name, c.cfg.State.SystemTime(t.Due - m.Gaps()), msg.Topic, len(msg.Payload), from.User, from.ClientID})
-			if bytes += len(t.Name) + len(msg.Topic) + len(from.User) + len(from.ClientID); len(list.Timers) == q.Limit || bytes > maxPageBytes {
+			if t.Compare(q.from) >= 0 && t.Compare(last) < 0 {
+				t.Due -= m.Gaps() // SystemTime adds them
+				first = append(first, t)
+			}
+			if !goOn() {
 				return
 			}
 		}
+	}, func() {
+		if slices.SortFunc(first, replica.TimerView.Compare); len(first) > q.Limit {
+			first, last = first[:q.Limit+1], first[q.Limit]
+		}
 	})
+	for i, t := range first {
+		if i == q.Limit || bytes > maxPageBytes {
+			list.Cursor = fmt.Sprintf("%d-%d", t.Deadline, t.ID)
+			break
+		}
+		msg, from := t.Message, t.Message.Sender
+		list.Timers = append(list.Timers, Timer{t.ID, t.Name, c.cfg.State.SystemTime(t.Due), msg.Topic, len(msg.Payload), from.User, from.ClientID})
+		bytes += len(t.Name) + len(msg.Topic) + len(from.User) + len(from.ClientID)
+	}
 	return list, err
 }

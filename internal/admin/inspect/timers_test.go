@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -47,7 +48,7 @@ func TestListedTimesCountALongPauseOnce(t *testing.T) {
 	r := newRisen(t)
 	r.now = r.now.Add(2 * time.Hour)
 	r.setTimer(time.Minute)
-	if list, err := r.Timers(t.Context(), &TimerQuery{Limit: 1}); err != nil || list.Timers[0].DueAt.Sub(r.now) != time.Minute {
+	if list, err := r.Timers(t.Context(), &TimerQuery{Scrolling: Scrolling{Limit: 1}}); err != nil || list.Timers[0].DueAt.Sub(r.now) != time.Minute {
 		t.Errorf("at %v: %+v, %v", r.now, list, err)
 	}
 	r.apply(&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$foxmq/claim/x"}}, Lease: &replica.Lease{Length: time.Minute}})
@@ -60,5 +61,31 @@ func TestListedTimesCountALongPauseOnce(t *testing.T) {
 	r.apply(&replica.Disconnect{ClientID: "c"})
 	if list, err := r.Claims(t.Context(), q); err != nil || list.Claims[0].VacantUntil.Sub(r.now).Truncate(time.Minute) != time.Minute {
 		t.Errorf("vacant at %v: %+v, %v", r.now, list, err)
+	}
+}
+
+// Many timers share a deadline. Between two pages the cluster stalls, and the timer that the cursor names is cancelled.
+func TestAllTimersCanBeListed(t *testing.T) {
+	r := newRisen(t)
+	var byDelay [3][]uint64
+	for id := uint64(1); id <= maxLimit+500; id++ {
+		r.setTimer(time.Duration(1+id%3) * time.Hour)
+		byDelay[id%3] = append(byDelay[id%3], id)
+	}
+	want, q := slices.Concat(byDelay[:]...), &TimerQuery{Scrolling: Scrolling{Limit: 1000}}
+	for {
+		list, err := r.Timers(t.Context(), q)
+		if err != nil || !slices.EqualFunc(list.Timers, want[:min(len(want), q.Limit)], func(m Timer, id uint64) bool { return m.ID == id }) {
+			t.Fatalf("the page at %q has the wrong timers: %v", q.Cursor, err)
+		}
+		if want, q.Cursor = want[len(list.Timers):], list.Cursor; q.Check() != nil || (q.Cursor == "") != (len(want) == 0) {
+			t.Fatalf("the cursor is %q with %d timers left", q.Cursor, len(want))
+		}
+		if len(want) == 0 {
+			return
+		}
+		r.now = r.now.Add(time.Minute)
+		r.apply(&replica.CancelTimer{ID: want[0]})
+		want = want[1:]
 	}
 }
