@@ -101,10 +101,8 @@ func (q Queues) Set(ctx context.Context, name string, b QueueSettings) error {
 	switch {
 	case !topic.ValidQueueName(name):
 		return badRequest("name: want up to %d bytes without / + #, not ending with %s", topic.MaxQueueName, topic.DeadSuffix)
-	case b.Filter != "" && !topic.ValidQueueFilter(b.Filter):
-		return badRequest("filter: want one such as jobs/#, without $queue/ or $to/")
-	case topic.IsNotice(b.Filter):
-		return badRequest("filter: only subscribers get the cluster's notices, so the queue would stay empty; subscribe without a queue")
+	case b.Filter != "" && !topic.ValidQueueFilter(b.Filter), topic.IsNotice(b.Filter):
+		return badRequest("filter: want one such as jobs/#, without $queue/ or $to/; only subscribers get presence and other notices")
 	case b.AtLimit != "" && policy == 0:
 		return badRequest("at_limit: want drop or refuse")
 	case !set.Valid():

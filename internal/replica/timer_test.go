@@ -117,7 +117,7 @@ func TestTimersAgreeWithAList(t *testing.T) {
 				t.Fatalf("seed %d, step %d: change %d, want %d", seed, step, res.Timer, want)
 			}
 			x.hasFired(due...)
-			if views := slices.SortedFunc(x.ViewTimers(), replica.TimerView.Compare); !slices.EqualFunc(views, list, func(v replica.TimerView, e entry) bool {
+			if views := slices.SortedFunc(x.ViewTimers, replica.TimerView.Compare); !slices.EqualFunc(views, list, func(v replica.TimerView, e entry) bool {
 				return v.Message.Topic == e.topic && v.Due == e.at && v.Name == e.name
 			}) {
 				t.Fatalf("seed %d, step %d: the timers are %+v, want %+v", seed, step, views, list)

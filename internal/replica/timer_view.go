@@ -1,9 +1,6 @@
 package replica
 
-import (
-	"cmp"
-	"iter"
-)
+import "cmp"
 
 // TimerView describes a waiting timer.
 type TimerView struct {
@@ -19,13 +16,11 @@ func (v TimerView) Compare(other TimerView) int {
 	return cmp.Or(cmp.Compare(v.Deadline, other.Deadline), cmp.Compare(v.ID, other.ID))
 }
 
-// ViewTimers returns all timers, unordered like the sequences of view.go.
-func (m *Machine) ViewTimers() iter.Seq[TimerView] {
-	return func(yield func(TimerView) bool) {
-		for _, t := range m.timers.byID {
-			if !yield(TimerView{t.id, t.name, t.at, m.consensusTimeOf(t.at), t.message}) {
-				return
-			}
+// ViewTimers is the sequence of all timers, unordered like those of view.go.
+func (m *Machine) ViewTimers(yield func(TimerView) bool) {
+	for _, t := range m.timers.byID {
+		if !yield(TimerView{t.id, t.name, t.at, m.consensusTimeOf(t.at), t.message}) {
+			return
 		}
 	}
 }

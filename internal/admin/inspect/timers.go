@@ -49,7 +49,7 @@ func (c *Cluster) Timers(ctx context.Context, q *TimerQuery) (TimerList, error) 
 	last := replica.TimerView{Deadline: math.MaxInt64}
 	err := c.walk(ctx, func(m *replica.Machine, goOn func() bool) {
 		list.Total = m.Counts().Timers
-		for t := range m.ViewTimers() {
+		for t := range m.ViewTimers {
 			if t.Compare(q.from) >= 0 && t.Compare(last) < 0 {
 				t.Due -= m.Gaps() // SystemTime adds them
 				first = append(first, t)

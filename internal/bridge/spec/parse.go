@@ -22,6 +22,7 @@ import (
 const (
 	File       = "bridges.toml"
 	SecretsDir = "secrets"
+	storedFile = "the stored configuration" // stands for File if a bridge comes from the replicated state
 )
 
 // Defaults and bounds.
@@ -42,9 +43,7 @@ type document[T any] struct {
 }
 
 // Parse returns the bridges of a file, sorted by name. Errors name the file and the line.
-func Parse(file string, data []byte) ([]*Plan, error) { return parsePlans(file, data, false) }
-
-func parsePlans(file string, data []byte, stored bool) ([]*Plan, error) {
+func Parse(file string, data []byte) ([]*Plan, error) {
 	var typed document[Table]
 	var plain document[map[string]any]
 	if err := cmp.Or(tomlfile.Decode(file, data, &typed), tomlfile.Decode(file, data, &plain)); err != nil {
@@ -55,7 +54,7 @@ func parsePlans(file string, data []byte, stored bool) ([]*Plan, error) {
 	}
 	var plans []*Plan
 	for i := range typed.Bridges {
-		p := &Plan{Table: typed.Bridges[i], stored: stored}
+		p := &Plan{Table: typed.Bridges[i], stored: file == storedFile}
 		if err := p.complete(plain.Bridges[i], plans); err != nil {
 			return nil, &tomlfile.Error{File: file, Line: lineOf(data, i, err), Err: fmt.Errorf("bridge %.70q: %w", p.Name, err)}
 		}
@@ -67,7 +66,7 @@ func parsePlans(file string, data []byte, stored bool) ([]*Plan, error) {
 
 // Of parses a bridge from the replicated state. That can fail, because a newer release or a faulty member may have written it.
 func Of(spec *replica.BridgeSpec) (*Plan, error) {
-	plans, err := parsePlans("the stored configuration", []byte(spec.Config), true)
+	plans, err := Parse(storedFile, []byte(spec.Config))
 	if err != nil {
 		return nil, err
 	}
