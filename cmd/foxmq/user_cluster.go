@@ -119,7 +119,7 @@ func clusterUsers(ctx context.Context, node *adminClient) ([]admin.User, error) 
 		if err := node.call(ctx, http.MethodGet, usersPath+"?after="+url.QueryEscape(after), nil, &page); err != nil {
 			return nil, err
 		}
-		if all = append(all, page.Users...); !page.More {
+		if all = append(all, page.Users...); !page.More || len(page.Users) == 0 {
 			return all, nil
 		}
 	}

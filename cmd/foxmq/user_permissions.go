@@ -62,15 +62,17 @@ type aclRule struct {
 // parseRule reads [allow|deny] publish|subscribe|all FILTER.
 func parseRule(rule string) (aclRule, error) {
 	r := aclRule{Permission: "allow"}
-	first, rest, _ := strings.Cut(rule, " ")
-	if first == "allow" || first == "deny" {
-		r.Permission = first
-		first, rest, _ = strings.Cut(rest, " ")
+	r.Action, r.Topic, _ = strings.Cut(rule, " ")
+	if r.Action == "allow" || r.Action == "deny" {
+		r.Permission = r.Action
+		r.Action, r.Topic, _ = strings.Cut(r.Topic, " ")
 	}
-	if first != "publish" && first != "subscribe" && first != "all" || rest == "" {
+	if r.Action != "publish" && r.Action != "subscribe" && r.Action != "all" || r.Topic == "" {
 		return r, usagef("rule %q: want publish, subscribe or all, and a topic, such as 'publish bids/#'", rule)
 	}
-	r.Action, r.Topic = first, rest
+	if r.Permission == "deny" && r.Topic != strings.TrimSpace(r.Topic) {
+		return r, usagef("rule %q would deny only %q: remove the space around the topic", rule, r.Topic)
+	}
 	return r, nil
 }
 

@@ -3,10 +3,13 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
@@ -73,5 +76,22 @@ func TestUserMay(t *testing.T) {
 		if got != test.want {
 			t.Errorf("%s\n\tgives %s\n\twant  %s", test.args, got, test.want)
 		}
+	}
+}
+
+// With the space as part of its topic, the rule would not deny what it seems to.
+func TestADenialWithAStraySpaceIsRefused(t *testing.T) {
+	for rule, valid := range map[string]bool{"deny publish  a": false, "deny all a ": false, "deny all a\r": false, "deny all a b": true, "all a ": true} {
+		if r, err := parseRule(rule); (err == nil) != valid {
+			t.Errorf("%q: %+v, %v", rule, r, err)
+		}
+	}
+}
+
+func TestAnEmptyPageEndsTheListOfUsers(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"more":true}`) }))
+	defer server.Close()
+	if all, err := clusterUsers(t.Context(), &adminClient{addr: server.URL, timeout: time.Minute}); len(all) > 0 || err != nil {
+		t.Errorf("got %v, %v", all, err)
 	}
 }
