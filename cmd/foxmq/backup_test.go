@@ -20,6 +20,9 @@ func TestNoHalfBackup(t *testing.T) {
 		"broken off": {func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "FoxMQbak\x00\x00\x00\x01\x00\x00")
 		}, "the rest is missing"},
+		"broken off before the version": {func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, "FoxMQbak\x00")
+		}, "not a foxmq backup"},
 		"refused": {func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			_, _ = io.WriteString(w, `{"error": "no quorum"}`)

@@ -54,10 +54,10 @@ func Open(from io.Reader) (*File, error) {
 	if _, err := io.ReadFull(from, head[:]); err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil, err
 	}
-	if string(head[:len(magic)]) != magic {
+	v := binary.BigEndian.Uint32(head[len(magic):])
+	if string(head[:len(magic)]) != magic || v == 0 { // 0: the file ends before its version
 		return nil, errors.New("not a foxmq backup")
 	}
-	v := binary.BigEndian.Uint32(head[len(magic):])
 	if v != versionState && v != versionHistory {
 		return nil, fmt.Errorf("backup of %w %d: use a newer foxmq", store.ErrVersion, v)
 	}
