@@ -54,6 +54,9 @@ func (s *subject) fill(filter string) (string, error) {
 		}
 		return value
 	})
+	if s == nil && strings.Contains(filled, "${") { // WriteACL would turn it into a placeholder
+		return "", errors.New(`${$}{ would be taken for a placeholder; write "eq TOPIC" for a topic that contains ${`)
+	}
 	return filled, cmp.Or(unknown, unfit)
 }
 
