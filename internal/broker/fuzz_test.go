@@ -1,12 +1,14 @@
 package broker_test
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
 )
 
 // fuzzed is a broker whose every limit can be reached by a few bytes.
@@ -19,8 +21,9 @@ var fuzzed = broker.Config{
 // FuzzClient throws bytes at a broker, as a connection's first and as those of a client that is connected, with a session
 // that lasts and one that does not, with a quorum and without. The connection may end or go on; another client must be served, and when both have gone nothing may be
 // left behind: neither a connection in the state, nor a goroutine, which the bubble of play would notice.
+// Each input is tried at the first machine level and at level.Shares. The broker must never submit a command that the machine finds invalid.
 func FuzzClient(f *testing.F) {
-	for _, packets := range fuzzSeeds() {
+	for _, packets := range append(fuzzSeeds(), agreementSeeds()...) {
 		var b []byte
 		for _, p := range packets {
 			b = p.Append(b, mqtt.V5)
@@ -28,9 +31,11 @@ func FuzzClient(f *testing.F) {
 		for how := range byte(8) {
 			f.Add(how, byte(2), b)
 		}
+		f.Add(byte(8|1), byte(2), b) // without EMQX's topics, which hide queues
 	}
 	f.Fuzz(func(t *testing.T, how, version byte, input []byte) {
-		play(t, fuzzed, func(k *kit) {
+		script := func(k *kit) {
+			_ = k.stream.Do(k.broker.Restored)
 			p := k.dial("fuzz", []mqtt.Version{mqtt.V31, mqtt.V311, mqtt.V5}[version%3])
 			if how&1 != 0 {
 				p.connect(func(c *mqtt.Connect) {
@@ -51,7 +56,17 @@ func FuzzClient(f *testing.F) {
 			time.Sleep(time.Minute)
 			p.hangUp()
 			k.connections(0)
-		})
+			_ = k.stream.Do(func(*replica.Machine) {
+				if k.stream.invalid > 0 {
+					k.t.Errorf("the broker has submitted %d invalid commands", k.stream.invalid)
+				}
+			})
+		}
+		play(t, fuzzed, script)
+		config := withQueues(fuzzed)
+		config.EMQXTopics = how&8 == 0
+		config.Hooks.Auth = func(context.Context, *broker.Attempt) (*broker.Grant, error) { return &broker.Grant{}, nil }
+		playAgreement(t, config, script)
 	})
 }
 
@@ -97,5 +112,26 @@ func fuzzSeeds() [][]mqtt.Packet {
 			&mqtt.Publish{Topic: "$SYS/x", QoS: 1, PacketID: 1},
 			&mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: "m"},
 		},
+	}
+}
+
+// agreementSeeds use the topics and user properties that the broker interprets.
+func agreementSeeds() [][]mqtt.Packet {
+	pub := func(topic string, properties ...string) mqtt.Packet {
+		return &mqtt.Publish{Topic: topic, Payload: []byte("x"), QoS: 1, PacketID: 1, Retain: true, Forward: saying(properties...)}
+	}
+	sub := func(filter string, properties ...string) mqtt.Packet {
+		return &mqtt.Subscribe{PacketID: 2, Subscriptions: []mqtt.Subscription{{Filter: filter, QoS: 1}}, UserProperties: saying(properties...)}
+	}
+	will := &mqtt.Will{Topic: "$delayed/5/w", Retain: true, Forward: saying("if=mine", "timer=n")}
+	return [][]mqtt.Packet{
+		{&mqtt.Connect{Version: mqtt.V5, ClientID: "x", Will: will}},
+		{&mqtt.Connect{Version: mqtt.V5, ClientID: "x", AuthMethod: "m"}, &mqtt.Auth{Code: mqtt.ReAuthenticate, AuthMethod: "m"}},
+		{sub("$foxmq/result"), pub("$foxmq/first/k", "once=id", "reply=1"), pub("k", "if=mine", "if=4.1 k", "if=absent a b")},
+		{sub("$foxmq/claim/n", "lease=1.5s"), sub("$foxmq/holder/#"), pub("k", "if=claim 1 n")},
+		{pub("k", "delay=1m30s", "timer=n"), pub("k", "cancel=n"), pub("$foxmq/delay/5/$to/fuzz"), pub("k", "at=2000-01-01T00:00:09Z")},
+		{pub("k"), sub("#", "snapshot=1", "sender=1", "order=1"), sub("$foxmq/presence/#")},
+		{sub("$exclusive/k"), sub("$SYS/brokers/#"), pub("$delayed/946684809/k")},
+		{sub("$queue/q/k", "queue-max-attempts=3"), sub("k", "from=1.2", "time=2000-01-01T00:00:00Z", "progress=1")},
 	}
 }

@@ -27,6 +27,7 @@ type fakeStream struct {
 	broker  *broker.Broker
 	loans   [256]replica.Publish
 	lent    []byte // the transactions of the batch
+	invalid int    // how many submitted commands the machine has found invalid
 
 	mu      sync.Mutex
 	change  sync.Cond // on mu
@@ -198,6 +199,9 @@ func (s *fakeStream) apply(results []replica.Result, batch []transaction) []repl
 		s.number++
 		s.machine.Apply(time.Now().UnixNano(), 0, s.lent[start:], &results[i])
 		results[i].Own, results[i].Token = true, t.token
+		if results[i].Outcome == replica.Invalid {
+			s.invalid++
+		}
 	}
 	return results
 }

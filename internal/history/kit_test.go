@@ -20,7 +20,7 @@ import (
 
 // stream is a machine with one client, whose transactions are a second apart.
 type stream struct {
-	t      *testing.T
+	t      testing.TB
 	m      *replica.Machine
 	text   string // in every payload
 	stores []*Store
@@ -33,7 +33,7 @@ type stream struct {
 const plain = 6
 
 // newStream returns a stream that has just got its tree, recorded by stores with these configurations.
-func newStream(t *testing.T, configs ...Config) *stream {
+func newStream(t testing.TB, configs ...Config) *stream {
 	s := &stream{t: t, m: replica.New(1, replica.DefaultLimits), leaves: make([]merkle.Hash, 1)}
 	for _, cfg := range configs {
 		s.open(cfg)
@@ -146,7 +146,7 @@ func stored(t *testing.T, s *Store) (all []byte) {
 	return all
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

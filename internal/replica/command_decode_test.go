@@ -3,10 +3,14 @@ package replica_test
 import (
 	"bytes"
 	"errors"
+	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -52,6 +56,50 @@ var commands = []replica.Command{
 	&replica.Put{Key: "user/a", Value: []byte{}, If: 1 << 40},
 	&replica.Suspect{Member: 255, Incarnation: 1 << 40},
 	&replica.Suspect{Incarnation: 1, Withdraw: true},
+}
+
+// sharesSetup gives a machine at level.Shares a record of each feature. Node 0 submits the commands.
+var sharesSetup = []replica.Command{
+	&replica.SetBridges{Specs: []replica.BridgeSpec{{Name: "b", Sends: true, Filters: []string{"t"}}}},
+	&replica.SteerBridge{Name: "b", Action: replica.Claim},
+	&replica.SetQueue{Name: "q", Filter: "t", Settings: replica.QueueSettings{Messages: 2}, AtLimit: replica.RefuseNew},
+	quotaOf("ann", 0, 2000),
+	&replica.Connect{
+		Connection: 1, ClientID: "c", User: "ann", Bound: true, Expiry: 9, Will: &replica.Message{Topic: "w", Retain: true},
+		WillInstructions: &replica.Instructions{If: []replica.Condition{{Kind: replica.IfAbsent}}, Timer: &replica.Timer{Delay: time.Second}},
+	},
+	&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#", QoS: 1, Order: true, Sender: true}}},
+	claimOf(1, replica.Lease{Length: time.Second, Fixed: true}, "n"),
+	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", Payload: []byte("p"), QoS: 1, Retain: true}},
+	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{
+		Once: "first", Timer: &replica.Timer{Name: "n", Delay: time.Second, Address: netip.MustParseAddr("192.0.2.7")},
+	}},
+}
+
+var fuzzSeeds = slices.Concat(commands, sharesSetup, []replica.Command{
+	&replica.CancelTimer{ID: 1},
+	&replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}, Instructions: &replica.Instructions{
+		Timer: &replica.Timer{Name: "n", Cancel: true},
+	}},
+	&replica.End{Connection: 1, Closure: &replica.Closure{ByClient: true, Silence: time.Second}},
+	&replica.Import{Name: "b", Term: 2, Refresh: 1, Since: 9, Message: replica.Message{Topic: "t", Payload: []byte("q"), Retain: true}},
+	&replica.Resend{Name: "b", ID: "1", Message: replica.Message{Topic: "t"}},
+})
+
+// afterSharesSetup returns the records of a machine that has applied sharesSetup.
+func afterSharesSetup(t testing.TB) records {
+	m, disk := replica.New(2, replica.DefaultLimits), records{}
+	m.Raise(level.Shares)
+	for i, cmd := range sharesSetup {
+		var res replica.Result
+		if m.Apply(second, 0, cmd.Append(replica.Header{Incarnation: 1, Number: uint64(i)}.Append(nil)), &res); res.Outcome != replica.Applied {
+			t.Fatalf("%+v: outcome %v", cmd, res.Outcome)
+		}
+	}
+	if err := disk.flush(m); err != nil {
+		t.Fatal(err)
+	}
+	return disk
 }
 
 // target is a ban's target in its one form.
@@ -147,7 +195,7 @@ func TestDecodeRefuses(t *testing.T) {
 
 // FuzzDecode: what decodes is what Append makes of it, byte by byte, and nothing else.
 func FuzzDecode(f *testing.F) {
-	for _, cmd := range commands {
+	for _, cmd := range fuzzSeeds {
 		f.Add(cmd.Append(nil))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -166,10 +214,14 @@ func FuzzDecode(f *testing.F) {
 
 // FuzzApply: no transaction, however hostile, upsets a machine or sets two machines apart.
 func FuzzApply(f *testing.F) {
-	for i, cmd := range commands {
+	for i, cmd := range fuzzSeeds {
 		f.Add(byte(i), cmd.Append(replica.Header{Incarnation: 2}.Append(nil)))
+		f.Add(byte(0), cmd.Append(replica.Header{Incarnation: 1, Number: 3}.Append(nil)))
 	}
 	f.Fuzz(func(t *testing.T, node byte, tx []byte) {
+		if cmd, err := replica.DecodeCommand(tx[min(len(tx), 2):]); err == nil { // the header of a seed has two bytes
+			applyAtShares(t, int(node%3), cmd)
+		}
 		a, b := replica.New(3, scriptLimits), replica.New(3, scriptLimits)
 		var ra, rb replica.Result
 		for i, cmd := range []replica.Command{
@@ -198,6 +250,21 @@ func FuzzApply(f *testing.F) {
 			}
 		}
 	})
+}
+
+// applyAtShares applies a command after sharesSetup, and lets leases and timers run out. The state must reload to the same hash throughout.
+func applyAtShares(t *testing.T, node int, cmd replica.Command) {
+	m := newReloaded(t, level.Shares, replica.DefaultLimits)
+	m.every = uint64(len(sharesSetup))
+	for _, setup := range sharesSetup {
+		m.apply(0, setup)
+	}
+	m.every = 1
+	m.apply(node, cmd)
+	for _, later := range []replica.Command{&replica.End{Connection: 1, PublishWill: true}, &replica.Tick{}, &replica.Tick{}} {
+		m.now += 5 * second
+		m.apply(0, later)
+	}
 }
 
 // newPublisher returns a machine of one node with one connection, and a function that applies a PUBLISH of it.

@@ -169,6 +169,7 @@ func appendRecords(dst []byte, all iter.Seq2[[]byte, []byte]) []byte {
 func FuzzLoad(f *testing.F) {
 	_, disk := allKinds(f)
 	f.Add(appendRecords(nil, disk.sorted()))
+	f.Add(appendRecords(nil, afterSharesSetup(f).sorted()))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := replica.Load(2, scriptLimits, parseRecords(b))
 		if err != nil {

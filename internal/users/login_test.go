@@ -340,9 +340,19 @@ func TestBadAccountsNameTheLine(t *testing.T) {
 
 func FuzzAccounts(f *testing.F) {
 	f.Add([]byte("[auth]\nallow-anonymous-login = true\n" + Record("alice", cheap("a"))))
+	f.Add([]byte("[[access]]\naction = 'deny'\nclients = ['x']\n[[access]]\naction = 'trust'\nusers = ['m*']\nnetworks = ['10.0.0.0/8', '::1']\n"))
+	f.Add([]byte("[[access]]\naction = 'trust'\nnetworks = []\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		a, err := parseAccounts("f", data)
-		if err == nil && len(a.names) != len(a.hashes) {
+		if err != nil {
+			return
+		}
+		var s Store
+		s.accounts.Store(a)
+		if _, trusted := s.Access("m", "c", netip.Addr{}); trusted {
+			t.Error("a client that is in no network needs no password")
+		}
+		if len(a.names) != len(a.hashes) {
 			t.Errorf("%d names of %d users", len(a.names), len(a.hashes))
 		}
 	})
