@@ -86,7 +86,8 @@ func Durable(name string) SubscribeOption {
 // many messages in one batch. Delivery pauses while 1,024 messages are unacknowledged.
 func ManualAck() SubscribeOption { return func(o *subscribeOptions) { o.manual = true } }
 
-// WithSender sets Delivery.Sender. It needs machine level 7. Messages that a Durable subscription queued without it have no sender.
+// WithSender sets Delivery.Sender. It needs machine level 7. Use it from the first time that a Durable subscription is opened: a message
+// that was queued without it may name a forged sender.
 func WithSender() SubscribeOption { return func(o *subscribeOptions) { o.sender = true } }
 
 // MaxQoS limits the QoS at which messages are delivered. The default is 2, so they keep the QoS that they were published with.

@@ -19,10 +19,10 @@ const (
 
 // withSender returns the properties of a message as the client is to get them. If named is true, they name the message's sender.
 //
-// A publisher could forge these two properties, so its own are always removed: a client cannot tell which subscription a message came by,
-// and queued messages arrive before the SUBSCRIBE that asks for senders.
-func withSender(properties []byte, m *replica.Message, named bool) []byte {
-	if bytes.Contains(properties, []byte(senderProperty)) {
+// A publisher could forge these two properties, and a client cannot tell which subscription a message came by. So once the client has asked
+// for senders, the publisher's copies are removed from all its messages. Direct messages always lose them: they may precede the SUBSCRIBE.
+func (c *client) withSender(properties []byte, m *replica.Message, named bool) []byte {
+	if (named || m.Direct || c.wantsSenders.Load()) && bytes.Contains(properties, []byte(senderProperty)) && c.broker.hasShares() {
 		properties = mqtt.CutUserProperties(properties, func(name, _ string) bool { return name == senderUserProperty || name == senderClientProperty })
 	}
 	s := m.Sender

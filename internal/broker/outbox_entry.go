@@ -166,7 +166,7 @@ func (o *outbox) packet(p *mqtt.Publish, s *session.Sending[outgoing], now int64
 		}
 	}
 	if named := r != nil && r.sender; named || len(p.Forward) > 0 {
-		p.Forward = withSender(p.Forward, m, named)
+		p.Forward = o.client.withSender(p.Forward, m, named)
 	}
 	if s.Expires != 0 { // the remaining lifetime [MQTT-3.3.2-6]
 		p.HasExpiry, p.Expiry = true, uint32(max(0, s.Expires-now+second-1)/second)

@@ -91,7 +91,8 @@ type Sender struct{ User, ClientID string }
 // senderProperty, with the value 1, makes the messages of a SUBSCRIBE name their senders.
 const senderProperty = "foxmq-sender"
 
-// takeSender moves the sender from the user properties to r.Sender. Only a server that knows senderProperty removes forged ones.
+// takeSender moves the sender from the user properties to r.Sender. Trust it only if the SUBSCRIBE had senderProperty: otherwise the
+// publisher may have set these user properties itself.
 func (r *Received) takeSender() {
 	found := map[string]string{}
 	r.Forward = mqtt.CutUserProperties(r.Forward, func(name, value string) bool {

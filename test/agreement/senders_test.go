@@ -31,7 +31,7 @@ func TestSendersComeByEveryWayAndCannotBeForged(t *testing.T) {
 			Authenticate: func(context.Context, *foxmq.Login) (*foxmq.Grant, error) { return &foxmq.Grant{Open: true}, nil },
 		})
 	})
-	const want = "a=b foxmq-sender-user=ann foxmq-sender-client=robot"
+	const forged, want = "foxmq-sender-user=root a=b foxmq-sender-client=x", "a=b foxmq-sender-user=ann foxmq-sender-client=robot"
 	asks := mqtt.UserProperties(nil).Add("foxmq-sender", "1")
 	subscribe := func(id, filter string, expiry uint32, properties mqtt.UserProperties) *kit.Raw {
 		r := kit.Connect(t, c.Addr(0), mqtt.Connect{ClientID: id, SessionExpiry: expiry})
@@ -65,7 +65,7 @@ func TestSendersComeByEveryWayAndCannotBeForged(t *testing.T) {
 		check(way, r, want)
 	}
 	check("delayed", timer, want)
-	check("without asking", plain, "a=b")
+	check("without asking", plain, forged)
 	subscribe("inbox", "$to/inbox", 600, asks).Close()
 	for _, id := range []string{"timer", "plain", "inbox"} {
 		robot.Expect("PUBACK", &mqtt.Publish{Topic: "$to/" + id, QoS: 1, PacketID: 1, Forward: own})

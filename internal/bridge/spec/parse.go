@@ -22,7 +22,6 @@ import (
 const (
 	File       = "bridges.toml"
 	SecretsDir = "secrets"
-	storedFile = "the stored configuration" // stands for File if a bridge comes from the replicated state
 )
 
 // Defaults and bounds.
@@ -54,7 +53,7 @@ func Parse(file string, data []byte) ([]*Plan, error) {
 	}
 	var plans []*Plan
 	for i := range typed.Bridges {
-		p := &Plan{Table: typed.Bridges[i], stored: file == storedFile}
+		p := &Plan{Table: typed.Bridges[i]}
 		if err := p.complete(plain.Bridges[i], plans); err != nil {
 			return nil, &tomlfile.Error{File: file, Line: lineOf(data, i, err), Err: fmt.Errorf("bridge %.70q: %w", p.Name, err)}
 		}
@@ -66,7 +65,7 @@ func Parse(file string, data []byte) ([]*Plan, error) {
 
 // Of parses a bridge from the replicated state. That can fail, because a newer release or a faulty member may have written it.
 func Of(spec *replica.BridgeSpec) (*Plan, error) {
-	plans, err := Parse(storedFile, []byte(spec.Config))
+	plans, err := Parse("the stored configuration", []byte(spec.Config))
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +166,7 @@ func (p *Plan) checkEvents() error {
 func (p *Plan) checkOut() error {
 	for i := range p.Out {
 		o := &p.Out[i]
-		if err := cmp.Or(p.checkFilter(o), o.check(o.Filter, "client"), p.checkTarget(o)); err != nil {
+		if err := cmp.Or(o.checkFilter(), o.check(o.Filter, "client"), p.checkTarget(o)); err != nil {
 			return fmt.Errorf("out[%d].%w", i, err)
 		}
 		p.filters.Subscribe(o.Filter, i, struct{}{})
@@ -176,15 +175,12 @@ func (p *Plan) checkOut() error {
 	return nil
 }
 
-func (p *Plan) checkFilter(o *Out) error {
+func (o *Out) checkFilter() error {
 	if group, _, ok := topic.Parse(o.Filter); !ok || group != "" || len(o.Filter) > replica.MaxBridgeFilter {
 		return fmt.Errorf(`filter: want a topic filter such as "sensors/#", not shared, of up to %d bytes`, replica.MaxBridgeFilter)
 	}
 	if strings.HasPrefix(o.Filter, "$SYS/") || topic.IsDirect(o.Filter) || topic.IsQueue(o.Filter) {
 		return errors.New("filter: topics below $SYS/, $queue/ and $to/ cannot be bridged")
-	}
-	if topic.IsNotice(o.Filter) && !p.stored {
-		return errors.New("filter: only subscribers get the cluster's notices; remove the rule, and for presence, set events")
 	}
 	return nil
 }

@@ -29,7 +29,6 @@ type Plan struct {
 	Connector connector.Settings
 	Traits    connector.Traits
 
-	stored  bool // it comes from the replicated state, so an earlier release may have accepted it
 	mu      sync.Mutex
 	filters topic.Trie[int, struct{}] // maps each filter to its rule's index in Out; guarded by mu
 }

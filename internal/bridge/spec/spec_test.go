@@ -31,19 +31,6 @@ func TestExampleFile(t *testing.T) {
 	}
 }
 
-// An earlier release has accepted such a filter, and the bridge's other rules must keep working.
-func TestAStoredBridgeMayNameNotices(t *testing.T) {
-	plans, err := parse(hook + "out = [{ filter = 'a' }, { filter = 'old' }]")
-	if err != nil {
-		t.Fatal(err)
-	}
-	stored := plans[0].Spec
-	stored.Config = strings.Replace(stored.Config, "old", "$foxmq/presence/#", 1)
-	if _, err := Of(&stored); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestMistakes(t *testing.T) {
 	for keys, want := range map[string]string{
 		all:                             "f:1: bridge \"b\": want exactly one of",
@@ -82,8 +69,6 @@ func TestMistakes(t *testing.T) {
 		old + "in = [{ from = 'a', to = '$SYS/{topic}' }]":  "does not begin with $",
 		old + "in = [{ from = '$SYS/#' }]":                  "does not begin with $",
 		old + "in = [{ from = 'a' }, { from = 'a' }]":       "in[1].from: an earlier rule",
-		hook + "out = [{ filter = '$foxmq/presence/#' }]":   "for presence, set events",
-		hook + "out = [{ filter = '$foxmq/holder/a' }]":     "only subscribers get",
 		hook + "out = [{ filter = '$SYS/#' }]":              "cannot be bridged",
 		hook + "out = [{ filter = '$queue/q/a' }]":          "cannot be bridged",
 		old + "out = [{ filter = 'a', to = 'b/${topic}' }]": "without $",
