@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/config"
@@ -78,7 +79,12 @@ func (t *translation) takeCertificate(s *section) string {
 func (t *translation) addListener(s *section, own, chosen login) {
 	o, cert := s.take("listener"), t.takeCertificate(s)
 	port, host, _ := strings.Cut(o.value, " ")
-	host = cmp.Or(host, map[string]string{"ipv4": "0.0.0.0", "ipv6": "::"}[s.take("socket_domain").value])
+	_, err := strconv.ParseUint(port, 10, 16)
+	t.want(err == nil, o, "want a port from 0 to 65535")
+	domain := s.take("socket_domain")
+	anyHost, known := map[string]string{"": "", "ipv4": "0.0.0.0", "ipv6": "::"}[domain.value]
+	t.want(known, domain, "want ipv4 or ipv6")
+	host = cmp.Or(host, anyHost)
 	kind := kinds[cmp.Or(s.take("protocol").value, "mqtt")][cert != ""]
 	key, addr := kind+"-addr", net.JoinHostPort(host, port)
 	if port == "0" {

@@ -28,6 +28,7 @@ func TestWhatCannotBeEnforcedStopsTheImport(t *testing.T) {
 		"require_certificate true", "use_username_as_clientid 1", "allow_anonymous False",
 		"password_file", "max_connections many", "include_dir missing", "bridge_psk hunter2", "bridge_capath own", "bridge_cafile missing",
 		"start_type manual", "topic a sideways", "topic {client}",
+		"socket_domain ip4", "clientid_prefixes a*", "max_packet_size 1m", "listener 70000", "listener mqtt", "# note\racl_file acl",
 	} {
 		_, err := translate(t, "listener 1883\n"+bridge+line)
 		if err == nil || !strings.Contains(err.Error(), "m.conf:5:") || strings.Contains(err.Error(), "hunter2") {

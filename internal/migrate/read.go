@@ -35,6 +35,9 @@ func (t *translation) read(path string, included bool) error {
 	listener, bridge := &t.unnamed, &t.global
 	ambiguous := false // the default listener was named below another one
 	for i, line := range strings.Split(string(text), "\n") {
+		if strings.Contains(strings.TrimSpace(line), "\r") { // a comment would hide the options after it
+			return cmp.Or(err, fmt.Errorf("%s:%d: a line ends with CR alone; save the file with LF or CRLF", path, i+1))
+		}
 		words := strings.Fields(line)
 		if err != nil || len(words) == 0 || words[0][0] == '#' {
 			continue
