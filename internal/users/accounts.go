@@ -104,13 +104,11 @@ func (a *accounts) add(spelled, hash string, limit limitKeys) (key string, err e
 // Everyone is the name in permissions.toml whose rules apply to all users without an entry of their own.
 const Everyone = "*"
 
-var errName = errors.New("a user name has 1 to 65535 bytes of UTF-8 without control characters, and is not *")
-
 // CheckName checks that a name is valid in MQTT, and not Everyone.
 func CheckName(name string) error {
 	if name == "" || name == Everyone || len(name) > 65535 || !utf8.ValidString(name) ||
 		strings.ContainsFunc(name, unicode.IsControl) {
-		return errName
+		return errors.New("a user name has 1 to 65535 bytes of UTF-8 without control characters, and is not *")
 	}
 	return nil
 }

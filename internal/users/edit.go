@@ -21,9 +21,6 @@ import (
 // ErrExists is wrapped by the error about a user who already exists.
 var ErrExists = errors.New("already exists")
 
-// newFileMode keeps password hashes private.
-const newFileMode = 0o600
-
 // Hash returns the hash of a password with a new salt, as it is in users.toml.
 func Hash(password []byte) string { return passwords.New(password).String() }
 
@@ -112,13 +109,10 @@ func Replace(path string, added ...Credential) error {
 	return replace(path, appendRecords(nil, added))
 }
 
-func readForEdit(path string) (data []byte, err error) {
-	_, err = os.Stat(path)
+func readForEdit(path string) ([]byte, error) {
+	data, err := files.UsersLimit.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
-	}
-	if err == nil {
-		data, err = files.UsersLimit.Read(path)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read users: %w", err)
@@ -135,7 +129,7 @@ func replace(path string, data []byte) error {
 		return fmt.Errorf("with the new record the file would not parse: %w", err)
 	}
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return files.Write(files.File{Path: path, Data: data, Mode: newFileMode})
+		return files.Write(files.File{Path: path, Data: data, Mode: 0o600}) // keeps password hashes private
 	}
 	return files.Overwrite(path, data)
 }
@@ -177,14 +171,18 @@ func Remove(path, name string) error {
 
 // SetHash replaces a user's password hash, and keeps everything else, including the user's limits.
 func SetHash(path, name, text string) error {
-	h, err := passwords.Parse(text) // rewrite refuses a kind of hash that the file cannot have
-	if err != nil {
+	given := accounts{hashes: map[string]*passwords.Hash{}}
+	if _, err := given.add(name, text, limitKeys{}); err != nil { // refuses a kind of hash that the file cannot have
 		return err
 	}
 	name = Normal(name)
 	var old *passwords.Hash
-	change := func(d *document, record lines) { d.replace(record, old.String(), text) }
-	return rewrite(path, name, change, func(a *accounts) { old, a.hashes[name] = a.hashes[name], h })
+	change := func(d *document, record lines) {
+		for i := record.first - 1; i < record.last; i++ {
+			(*d)[i] = strings.Replace((*d)[i], old.String(), text, 1)
+		}
+	}
+	return rewrite(path, name, change, func(a *accounts) { old, a.hashes[name] = a.hashes[name], given.hashes[name] })
 }
 
 // rewrite applies change to the lines of a user's record. The function effect makes the same change to the parsed accounts. As a check,
@@ -260,10 +258,4 @@ func (d *document) cut(l lines) {
 // isEmpty reports whether the line with index i is blank or does not exist.
 func (d document) isEmpty(i int) bool {
 	return i < 0 || i >= len(d) || strings.TrimSpace(d[i]) == ""
-}
-
-func (d document) replace(l lines, old, text string) {
-	for i := l.first - 1; i < l.last; i++ {
-		d[i] = strings.Replace(d[i], old, text, 1)
-	}
 }

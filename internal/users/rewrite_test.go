@@ -148,3 +148,14 @@ func TestSetHashTurnsSCRAMOnAndOff(t *testing.T) {
 		}
 	}
 }
+
+func TestSetHashBlamesAHashThatTheFileCannotHave(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "users.toml")
+	if err := Add(path, Credential{"bob", cheap("a")}); err != nil {
+		t.Fatal(err)
+	}
+	err := SetHash(path, "bob", "$2b$05$abcdefghijklmnopqrstuuOQiyCxlgf/oeuTqixKmWdcYUh4Hjl0a")
+	if err == nil || errors.Is(err, ErrSpelling) || !strings.Contains(err.Error(), "argon2id") {
+		t.Errorf("a bcrypt hash: %v", err)
+	}
+}
