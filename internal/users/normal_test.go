@@ -67,3 +67,17 @@ func TestAnotherSpellingEvadesNoDenial(t *testing.T) {
 		t.Error("deliveries would not be checked")
 	}
 }
+
+func TestAnotherSpellingEvadesNoDenialOfAQueue(t *testing.T) {
+	for denied, queue := range map[string]string{"$queue/%u": composed, "$queue/%u/#": composed + ".dead", "$queue/q/jobs/%u": "q"} {
+		r, err := NewRules([]Rule{{Filter: denied}}, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for user, want := range map[string]bool{composed: false, decomposed: false, "ann": true} {
+			if join, _ := r.MayJoin(user, "c", queue, "jobs/"+composed, 1); join != want || r.MayTake(user, "c", queue, "jobs/"+composed) != want {
+				t.Errorf("%s, %+q: want %v", denied, user, want)
+			}
+		}
+	}
+}

@@ -74,16 +74,16 @@ func (r *Rules) queueRule(who names, queue string, in cases, fits func(c *check,
 	at = -1
 	for i := range r.subscribe {
 		c := &r.subscribe[i]
-		if c.cases&in == 0 || !topic.IsQueue(c.filter) {
-			continue
+		rest, wild, spelled := "#", false, false
+		namesQueue := func(who names, filter, queue string) bool {
+			name, after, limited := strings.Cut(strings.TrimPrefix(filter, topic.QueuePrefix), "/")
+			if limited {
+				rest = after
+			}
+			wild, spelled = name == "+" || name == "#", who.matchesLevel(name, queue)
+			return (wild || spelled || who.matchesLevel(name, live)) && fits(c, who, rest)
 		}
-		filter, who, applies := c.resolve(who)
-		name, rest, limited := strings.Cut(strings.TrimPrefix(filter, topic.QueuePrefix), "/")
-		if !limited {
-			rest = "#"
-		}
-		wild, spelled := name == "+" || name == "#", who.matchesLevel(name, queue)
-		if !applies || !wild && !spelled && !who.matchesLevel(name, live) || !fits(c, who, rest) {
+		if c.cases&in == 0 || !topic.IsQueue(c.filter) || !c.matches(namesQueue, who, queue) {
 			continue
 		}
 		if at < 0 || spelled {
