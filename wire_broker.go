@@ -122,6 +122,7 @@ func (i *instance) openUsers() (*users.Store, error) {
 		UsersFile:       filepath.Join(o.Dir, config.UsersFile),
 		PermissionsFile: filepath.Join(o.Dir, config.PermissionsFile),
 		Certified:       i.certifiesUsers(),
+		EMQXTopics:      o.EMQXTopics,
 		Log:             i.log.Named("users"),
 	})
 }

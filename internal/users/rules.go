@@ -40,7 +40,7 @@ func QoSList(list []int) (set [3]bool, err error) {
 type Rules struct {
 	publish, subscribe []check
 	otherwise          check    // the default, which decides if no rule matches
-	oddFilters         []string // filters that seem to have unknown placeholders, as they were written
+	oddFilters         []string // filters that may deserve a warning, as they were written
 	unconfigured       bool     // there are no permissions at all, so the default also allows claims and presence
 }
 
@@ -88,7 +88,7 @@ func (r *Rules) add(one *Rule, origin int) error {
 	}
 	c := check{filter: one.Filter, allow: one.Allow, plain: one.Exact, cases: one.cases(), origin: origin}
 	c.exact = one.Exact && strings.ContainsAny(one.Filter, "+#") // without wildcards, exact and normal matching are the same
-	if !one.Exact && seemsPlaceholder(one.Filter) {
+	if !one.Exact && unknownPlaceholder.MatchString(one.Filter) || emqxPrefix.MatchString(one.Filter) {
 		r.oddFilters = append(r.oddFilters, one.Filter)
 	}
 	if !one.Allow && !one.Exact && strings.Contains(c.filter, foreignPlaceholder) {

@@ -29,6 +29,7 @@ type Config struct {
 	UsersFile       string // may be missing
 	PermissionsFile string // may be missing
 	Certified       bool   // users may also log in by certificate, without being in UsersFile
+	EMQXTopics      bool   // the broker translates the prefixes of EMQX before it asks for permissions
 	Log             *zap.Logger
 }
 
@@ -37,7 +38,7 @@ type Store struct {
 	Live // implements Rights according to permissions.toml
 
 	log         *zap.Logger
-	certified   bool
+	config      Config
 	auth        *authenticator
 	accounts    atomic.Pointer[accounts]
 	permissions atomic.Pointer[permissions]
@@ -47,7 +48,7 @@ type Store struct {
 
 // Open reads the files. Errors about their content name the file and the line.
 func Open(c Config) (*Store, error) {
-	s := &Store{log: cmp.Or(c.Log, zap.NewNop()), certified: c.Certified, auth: newAuthenticator(), watcher: files.NewWatcher()}
+	s := &Store{log: cmp.Or(c.Log, zap.NewNop()), config: c, auth: newAuthenticator(), watcher: files.NewWatcher()}
 	s.Live = func(user string) *Rules { return s.permissions.Load().of(user) }
 	s.accounts.Store(&accounts{})
 	s.permissions.Store(&permissions{file: c.PermissionsFile, others: &Rules{otherwise: check{allow: true}, unconfigured: true}})

@@ -18,13 +18,13 @@ const maxNamed = 10
 // warn logs permissions without effect, which are probably mistakes.
 func (s *Store) warn() {
 	p, a := s.permissions.Load(), s.accounts.Load()
-	if unknown := p.unknownUsers(a); len(unknown) > 0 && !s.certified && !s.Trusts() {
+	if unknown := p.unknownUsers(a); len(unknown) > 0 && !s.config.Certified && !s.Trusts() {
 		s.log.Warn("permissions of unknown users have no effect", zap.String("file", p.file), zap.Int("count", len(unknown)),
 			zap.Strings("users", unknown[:min(len(unknown), maxNamed)]))
 	}
-	if filters := p.unknownPlaceholders(); len(filters) > 0 {
-		s.log.Warn("unknown placeholders in permissions; use %u for the user name, %c for the client id",
-			zap.String("file", p.file), zap.Int("count", len(filters)), zap.Strings("filters", filters[:min(len(filters), maxNamed)]))
+	s.warnOfFilters(p, unknownPlaceholder, "unknown placeholders in permissions; use %u for the user name, %c for the client id")
+	if s.config.EMQXTopics {
+		s.warnOfFilters(p, emqxPrefix, "permission has no effect: with --emqx-topics, name the topics without EMQX's prefix")
 	}
 	for _, line := range p.shadowed() {
 		s.log.Warn("permission has no effect: those before it decide about all of its topics", zap.String("file", fmt.Sprintf("%s:%d", p.file, line)))
@@ -61,19 +61,20 @@ func (p *permissions) unknownUsers(a *accounts) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.users)), known)
 }
 
-// unknownEscape matches % followed by a letter other than those of the placeholders %u and %c.
-var unknownEscape = regexp.MustCompile(`%[abd-tv-zA-Z]`)
+// unknownPlaceholder matches what looks like a placeholder, but is neither %u nor %c.
+var unknownPlaceholder = regexp.MustCompile(`%[abd-tv-zA-Z]|` + regexp.QuoteMeta(foreignPlaceholder))
 
-// seemsPlaceholder reports whether a filter contains something that looks like a placeholder, but is not a supported one.
-func seemsPlaceholder(filter string) bool {
-	return strings.Contains(filter, foreignPlaceholder) || unknownEscape.MatchString(filter)
-}
+// emqxPrefix matches the prefixes that no rule sees if Config.EMQXTopics is set.
+var emqxPrefix = regexp.MustCompile(`^\$(delayed|exclusive|queue)/`)
 
-// unknownPlaceholders returns the filters that seem to contain unsupported placeholders, sorted.
-func (p *permissions) unknownPlaceholders() (filters []string) {
+// warnOfFilters logs the filters of one kind, if there are any.
+func (s *Store) warnOfFilters(p *permissions, kind *regexp.Regexp, message string) {
+	var filters []string
 	for _, rules := range p.users {
 		filters = append(filters, rules.oddFilters...)
 	}
 	slices.Sort(filters)
-	return slices.Compact(filters)
+	if filters = slices.DeleteFunc(slices.Compact(filters), func(f string) bool { return !kind.MatchString(f) }); len(filters) > 0 {
+		s.log.Warn(message, zap.String("file", p.file), zap.Int("count", len(filters)), zap.Strings("filters", filters[:min(len(filters), maxNamed)]))
+	}
 }

@@ -75,3 +75,26 @@ filter = "a/b"
 		t.Errorf("lines %v, want %v", got, want)
 	}
 }
+
+func TestPermissionsForTranslatedPrefixesAreWarnedOf(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "permissions.toml")
+	const permissions = `[permissions.'*']
+topic = [{ filter = "$delayed/#" }, { filter = "$exclusive/a" }, { filter = "$queue/#" }, { filter = "$SYS/brokers/#" }, { filter = "a/$queue/b" }]
+`
+	if err := os.WriteFile(path, []byte(permissions), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for emqx, want := range map[bool][]any{false: nil, true: {[]any{"$delayed/#", "$exclusive/a", "$queue/#"}}} {
+		core, logs := observer.New(zapcore.WarnLevel)
+		if _, err := Open(Config{PermissionsFile: path, EMQXTopics: emqx, Log: zap.New(core)}); err != nil {
+			t.Fatal(err)
+		}
+		var got []any
+		for _, line := range logs.All() {
+			got = append(got, line.ContextMap()["filters"])
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("EMQXTopics %v: %v, want %v", emqx, got, want)
+		}
+	}
+}
