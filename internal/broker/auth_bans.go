@@ -99,9 +99,10 @@ func (d *dispatcher) closeBanned() {
 }
 
 func (b *Broker) isBanned(c *client) bool {
-	if b.bans.Matches(c.id, c.user, c.address) || b.bans.Matches("", users.Normal(c.user), c.address) { // a user can log in with any spelling
-		return true
-	}
 	// The log shows a pseudonym in place of a user name that may be secret, so an operator may have banned the user by that pseudonym.
-	return c.handshake.userSecrecy != public && len(c.user) >= logging.ShortestToken && b.bans.Matches("", logging.Alias(c.user), c.address)
+	banned := func(user string) bool {
+		hidden := c.handshake.userSecrecy != public && len(user) >= logging.ShortestToken
+		return b.bans.Matches(c.id, user, c.address) || hidden && b.bans.Matches("", logging.Alias(user), c.address)
+	}
+	return banned(c.user) || banned(users.Normal(c.user)) // a user can log in with any spelling
 }

@@ -50,7 +50,7 @@ func (h *handshake) logIn(p *mqtt.Connect) error {
 		return nil
 	}
 	proven, config := provenName(c.conn), &c.broker.config
-	if claimed := cmp.Or(proven, p.Username); claimed != "" && c.isBarred(claimed) {
+	if h.claimed = new(cmp.Or(proven, p.Username)); *h.claimed != "" && c.isBarred(*h.claimed) {
 		return errBarred // before the password is checked, so that nobody can guess it from where the user is denied
 	}
 	if p.AuthMethod != "" {
@@ -102,11 +102,12 @@ func (b *Broker) checkPassword(ctx context.Context, a *Attempt) (*Grant, error) 
 
 var errBarred = &mqtt.Error{Code: mqtt.NotAuthorized, Detail: "denied by an access rule in users.toml, or by a revocation list"}
 
-// isBarred reports whether Config.Access keeps the client out as this user.
+// isBarred reports whether Config.Access keeps the client out as this user, or as the one that it claimed to be.
 func (c *client) isBarred(user string) bool {
 	denied, trusted := c.broker.config.Access(c.conn, user, c.id, c.address)
 	needsTrust := c.handshake.trusted && (user != "" || !c.broker.config.AllowAnonymous())
-	return c.program == nil && (denied || needsTrust && !trusted)
+	claimed := c.handshake.claimed
+	return c.program == nil && (denied || needsTrust && !trusted || *claimed != "" && *claimed != user && c.isBarred(*claimed))
 }
 
 // provenName returns the name in the client's certificate, "" if there is none.

@@ -44,13 +44,15 @@ type exchange struct {
 
 // logInByMethod exchanges AUTH packets with the client until the login is decided. CONNACK carries the last reply.
 func (h *handshake) logInByMethod(p *mqtt.Connect, proven string) error {
-	c, a := h.client, h.client.attempt(p, "")
+	c, a := h.client, h.client.attempt(&mqtt.Connect{Username: p.Username}, "") // no method checks the password of CONNECT
 	c.exchange = &exchange{method: p.AuthMethod, name: p.Username, attempt: a}
 	for data := p.AuthData; ; {
 		stop := c.source.WatchHangUp(func() { c.close(0) })
 		g, err := c.authStep(data)
 		stop()
-		p.Username, p.Password = a.User, a.Password // the log names the one and hides the other
+		if p.Username = a.User; a.Password != nil { // the log names the one and hides the other
+			p.Password = a.Password
+		}
 		if !errors.Is(err, ErrContinue) {
 			if err = h.applyGrant(g, err); err == nil && proven != "" && users.Normal(proven) != users.Normal(c.user) {
 				return errOtherUser

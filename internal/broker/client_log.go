@@ -12,6 +12,8 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
@@ -34,11 +36,15 @@ func (h *handshake) noteSecrets(p *mqtt.Connect, admitted bool) {
 	}
 	// A name that has logged in with a long password or a certificate is not a secret. Otherwise it may be the client's only credential.
 	proven := admitted && !h.nameIsToken && (certified || len(p.Password) >= logging.ShortestSecret)
+	// An ignored password is no credential. Otherwise a user could choose to get an alias, for which its quotas do not count.
+	ignored := certified || c.exchange != nil && c.exchange.attempt.Password == nil
 	rate := func(name string) secrecy {
-		has := func(secret string, least int) bool { return len(secret) >= least && strings.Contains(name, secret) }
+		has := func(secret string, least int) bool {
+			return len(secret) >= least && strings.Contains(users.Normal(name), users.Normal(secret))
+		}
 		// All short secrets get the same alias. If they counted as credentials, different users would look like one user.
 		switch password := string(p.Password); {
-		case logging.HasWebToken(name), !certified && has(password, logging.ShortestToken), h.nameIsToken && has(user, logging.ShortestToken):
+		case logging.HasWebToken(name), !ignored && has(password, logging.ShortestToken), h.nameIsToken && has(user, logging.ShortestToken):
 			return credential
 		case has(password, logging.ShortestSecret), !proven && has(p.Username, 1) && (h.nameIsToken || logging.LooksRandom(p.Username)):
 			return suspect
@@ -56,8 +62,15 @@ func (s secrecy) show(name string, least secrecy) string {
 	return name
 }
 
-// shownUser returns the user name, or an alias if that is a credential.
-func (c *client) shownUser() string { return c.handshake.userSecrecy.show(c.user, credential) }
+// shownUser returns the name by which the cluster knows the user, or an alias if that is a credential. FoxMQ's own logins accept any
+// Unicode spelling, so their names are normalized. For a source or a hook, two spellings may be two users.
+func (c *client) shownUser() string {
+	_, inFile := c.first.login.(*users.Login)
+	if _, inCluster := c.first.login.(*replicated.Login); inFile || inCluster || c.handshake.trusted {
+		return c.handshake.userSecrecy.show(users.Normal(c.user), credential)
+	}
+	return c.handshake.userSecrecy.show(c.user, credential)
+}
 
 // logTo writes a log line about the client, with secret names replaced. All lines about clients must use logTo, since topics and errors may
 // repeat those names.

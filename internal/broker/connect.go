@@ -31,6 +31,7 @@ type handshake struct {
 	*admission // nil once the reader has seen that the client is admitted
 
 	connectKey  *fair.Key // the streamKey of an older connection, so that CONNECT follows its commands; else the client's own
+	claimed     *string   // a network client's user name before a token or hook replaces it; a pointer keeps client small
 	clean       bool      // CONNECT has Clean Start
 	nameIsToken bool      // copied from Grant.NameIsToken
 	trusted     bool      // an access rule has let the client in without a password; constant after handshake.check
@@ -207,6 +208,12 @@ func (h *handshake) identify(p *mqtt.Connect) error {
 	return nil
 }
 
+// lateRefusals maps codes of CONNACK to those of DISCONNECT, which lacks some of them.
+var lateRefusals = map[mqtt.ReasonCode]mqtt.ReasonCode{
+	mqtt.QuotaExceeded: mqtt.QuotaExceeded, mqtt.Banned: mqtt.AdministrativeAction,
+	mqtt.NotAuthorized: mqtt.NotAuthorized, mqtt.ClientIdentifierNotValid: mqtt.NotAuthorized,
+}
+
 // refuse answers CONNECT with the error's reason code and starts to close the connection. It sends no answer if Config.Silent is
 // on, the protocol is unknown, the answer exceeds the client's Maximum Packet Size [MQTT-3.1.2-24], or the client has gone.
 func (c *client) refuse(err error) {
@@ -216,7 +223,10 @@ func (c *client) refuse(err error) {
 		c.logRefusal("connection refused", zap.Error(err))
 	}
 	var answer *mqtt.Error
-	known := errors.As(err, &answer) && c.version != 0 && !c.broker.config.Silent()
+	if errors.As(err, &answer) && c.outbox.isConnected() { // it was admitted without a quorum, and has its CONNACK already
+		c.close(lateRefusals[answer.Code])
+	}
+	known := answer != nil && c.version != 0 && !c.broker.config.Silent()
 	c.outbox.finish(func(dst []byte, p phase) []byte {
 		if !known || p != connecting {
 			return dst

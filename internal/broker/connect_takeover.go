@@ -38,7 +38,7 @@ func (h *handshake) awaitOldConnection() {
 func streamKey(c *client) fair.Key {
 	key := fair.Key{Address: fair.Host(c.address), Client: maphash.String(idSeed, c.id)}
 	if c.user != "" {
-		key.User = maphash.String(idSeed, c.user)
+		key.User = maphash.String(idSeed, c.shownUser())
 	}
 	return key
 }

@@ -1,0 +1,160 @@
+package broker_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/broker/quota"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/passwords"
+	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/logging"
+)
+
+// Two spellings of one name.
+const (
+	composed   = "m\u00fcller-of-the-night-shift"
+	decomposed = "mu\u0308ller-of-the-night-shift"
+)
+
+// playWithQuotas plays at a level that has quotas, with bound client IDs.
+func playWithQuotas(t *testing.T, config broker.Config, script func(k *kit)) {
+	t.Helper()
+	config.BindClientIDs, config.NamesUsers, config.Level = true, func() bool { return true }, func() uint64 { return level.Highest }
+	play(t, config, func(k *kit) {
+		k.stream.rise(k.t)
+		script(k)
+	})
+}
+
+func (k *kit) setQuotas(user string, limit int64) {
+	_ = k.stream.TrySubmit(fair.Key{}, &replica.SetQuota{User: user, Limits: replica.AllAmounts(limit)}, replica.Token{})
+	k.settle()
+}
+
+func TestAnIgnoredPasswordEvadesNoQuota(t *testing.T) {
+	admit := func(_ context.Context, a *broker.Attempt) (*broker.Grant, error) {
+		if a.Password != nil {
+			t.Errorf("%s: a hook gets a password that is not checked", a.Method)
+		}
+		return &broker.Grant{}, nil
+	}
+	for method, config := range map[string]broker.Config{
+		"SCRAM-SHA-256": {SCRAM: admit, Hooks: broker.Hooks{Authenticate: admit}},
+		"OAUTH2-JWT":    {Hooks: broker.Hooks{Auth: admit}},
+		"own":           {Hooks: broker.Hooks{Auth: admit}},
+	} {
+		core, logs := observer.New(zap.DebugLevel)
+		config.Log = zap.New(core)
+		playWithQuotas(t, config, func(k *kit) {
+			k.setQuotas(passphrase, 0)
+			p := k.dial("c", mqtt.V5)
+			p.connect(as(passphrase, passphrase), func(c *mqtt.Connect) { c.AuthMethod = method })
+			p.gets("CONNACK 97", "closed")
+		})
+		if got := fmt.Sprint(logs.All()); strings.Contains(got, passphrase) {
+			t.Errorf("%s: the log is %s", method, got)
+		}
+	}
+}
+
+// withUserInFile returns a config with the user composed in users.toml.
+func withUserInFile(t *testing.T, password string) broker.Config {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "users.toml")
+	if err := users.Add(path, users.Credential{Name: composed, Hash: passwords.NewSCRAM([]byte(password))}); err != nil {
+		t.Fatal(err)
+	}
+	return broker.Config{Accounts: func(ctx context.Context, a *broker.Attempt) (*broker.Grant, error) {
+		store, err := users.Open(users.Config{UsersFile: path})
+		if err != nil {
+			return nil, err
+		}
+		login, err := store.Authenticate(ctx, a.Address, a.User, a.Password)
+		return &broker.Grant{Login: login}, err
+	}}
+}
+
+func TestAllSpellingsOfAUserCountTogether(t *testing.T) {
+	trusting := broker.Config{Access: func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, true }}
+	for _, test := range []struct {
+		config          broker.Config
+		password, shown string
+	}{
+		{withUserInFile(t, "p"), "p", composed},
+		{withUserInFile(t, composed), composed, logging.Alias(composed)},
+		{trusting, "", composed},
+	} {
+		playWithQuotas(t, test.config, func(k *kit) {
+			k.join("c", mqtt.V5, as(decomposed, test.password))
+			if k.holds(test.shown, quota.PoolConnections) != 1 {
+				k.t.Errorf("%+q holds no connection", test.shown)
+			}
+			k.join("c", mqtt.V5, as(composed, test.password))
+			k.stream.stall()
+			p := k.join("c", mqtt.V5, as(decomposed, test.password))
+			k.stream.resume()
+
+			k.setQuotas(test.shown, 1)
+			second := k.dial("second", mqtt.V5)
+			second.connect(as(decomposed, test.password))
+			second.gets("CONNACK 97", "closed")
+			k.ban(replica.BanTarget{Kind: replica.BanUser, Value: test.shown}, 0)
+			p.gets("DISCONNECT 98", "closed")
+		})
+	}
+}
+
+func TestASourceMayHaveAUserForEachSpelling(t *testing.T) {
+	playWithQuotas(t, newTown(composed, "a", decomposed, "b").config(), func(k *kit) {
+		k.join("c", mqtt.V5, as(composed, "a"))
+		other := k.dial("c", mqtt.V5)
+		other.connect(as(decomposed, "b"))
+		other.gets("CONNACK 85", "closed")
+	})
+}
+
+func TestANewAccessRuleAppliesToTheNameInConnect(t *testing.T) {
+	for _, method := range []string{"", "OAUTH2-JWT"} {
+		var denies atomic.Bool
+		config := granting(&broker.Grant{User: "named by the token"})
+		config.Access = func(_ net.Conn, user, _ string, _ netip.Addr) (bool, bool) {
+			return denies.Load() && (user == "bob" || user == ""), false
+		}
+		play(t, config, func(k *kit) {
+			by := func(c *mqtt.Connect) { c.AuthMethod = method }
+			bob, nameless := k.join("bob", mqtt.V5, as("bob", "token"), by), k.join("nameless", mqtt.V5, by)
+			denies.Store(true)
+			k.broker.UsersChanged()
+			bob.gets("DISCONNECT 87", "closed")
+			nameless.gets()
+		})
+	}
+}
+
+func TestAClientAdmittedWithoutAQuorumLearnsWhyItIsRefused(t *testing.T) {
+	playWithQuotas(t, granting(&broker.Grant{}), func(k *kit) {
+		k.setQuotas("bob", 0)
+		k.stream.stall()
+		over, old := k.join("over", mqtt.V5, as("bob", "b")), k.join("old", mqtt.V311, as("bob", "b"))
+		bound := k.join("bound", mqtt.V5, as("eve", "e"))
+		k.stream.elsewhere(0, &replica.Connect{Connection: 1, ClientID: "bound", Clean: true, User: "ann"})
+		k.stream.resume()
+		over.gets("DISCONNECT 97", "closed")
+		old.gets("closed")
+		bound.gets("DISCONNECT 87", "closed")
+	})
+}
