@@ -27,7 +27,7 @@ func (c *conn) Send(ctx context.Context, records []connector.Record, _ connector
 		}
 		slices.Sort(round)
 		if err := c.publish(ctx, records, round, outcomes); err != nil {
-			if refusal := refusalOf(err, fatal); refusal != nil && len(round) == 1 && failed(round[0]) {
+			if refusal := c.refusalOf(err, fatal); refusal != nil && len(round) == 1 && failed(round[0]) {
 				outcomes[round[0]] = refusal // the bridge halves its batch until the offending record is sent alone
 			}
 			return outcomes, err
@@ -61,7 +61,7 @@ func (c *conn) publish(ctx context.Context, records []connector.Record, round []
 			if err == nil && p.QoS == 0 { // called at once, on this goroutine
 				unconfirmed = append(unconfirmed, i)
 			} else {
-				outcomes[i] = cmp.Or(refusalOf(err, final), err)
+				outcomes[i] = cmp.Or(c.refusalOf(err, final), err)
 			}
 			answered.Done()
 		}
@@ -105,12 +105,19 @@ var (
 	fatal = []mqtt.ReasonCode{mqtt.MalformedPacket, mqtt.ProtocolError, mqtt.TopicNameInvalid, mqtt.PacketTooLarge, mqtt.PayloadFormatInvalid}
 )
 
-// refusalOf returns a *connector.Refusal if the broker has answered with one of the codes, and otherwise nil.
-func refusalOf(err error, codes []mqtt.ReasonCode) error {
-	if refusal, ok := errors.AsType[*client.RefusedError](err); ok && slices.Contains(codes, refusal.Code) {
-		return &connector.Refusal{Reason: refusal.Code.String()}
+// refusalOf returns a *connector.Refusal if the broker has answered with one of the codes or refuses an instruction, and otherwise nil.
+func (c *conn) refusalOf(err error, codes []mqtt.ReasonCode) error {
+	if refusal, ok := errors.AsType[*client.RefusedError](err); ok && (slices.Contains(codes, refusal.Code) || c.refusesInstruction(refusal)) {
+		return &connector.Refusal{Reason: cmp.Or(refusal.Reason, refusal.Code.String())}
 	}
 	return nil
+}
+
+// refusesInstruction reports whether a FoxMQ node has found a condition unmet or an instruction malformed. Any other 0x83 may be temporary:
+// that of another broker, of a failed hook (it has no reason string), or of a cluster that is being upgraded.
+func (c *conn) refusesInstruction(e *client.RefusedError) bool {
+	return e.Packet == mqtt.TypePublish && e.Code == mqtt.ImplementationSpecificError && e.Reason != "" &&
+		c.client.Connack().UserProperties.Get("foxmq-level") != "" && !strings.Contains(e.Reason, "needs machine level")
 }
 
 // check refuses a message for which the broker would close the connection at every attempt.
