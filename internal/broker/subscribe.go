@@ -206,8 +206,9 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 	c.source.Turn.Spend(filterWork * len(p.Filters))
 	q := &request{client: c, packetID: p.PacketID, codes: make([]mqtt.ReasonCode, len(p.Filters)), isUnsubscribe: true, queues: c.broker.hasQueues()}
 	q.size = len(p.UserProperties)
-	for i, filter := range p.Filters {
-		filter, q.size = c.fromEMQXFilter(filter), q.size+len(filter)+entryOverhead
+	for i, sent := range p.Filters {
+		filter := c.fromEMQXFilter(sent)
+		q.size += len(sent) + entryOverhead
 		if _, _, valid := topic.Parse(filter); !valid {
 			q.codes[i] = mqtt.TopicFilterInvalid
 			continue
@@ -216,7 +217,11 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 		if p.Filters[i], err = c.rewrittenFilter(filter); err != nil {
 			return err
 		}
-		q.classify(i, p.Filters[i])
+		// A persistent session may have subscribed before the filter was translated or became a watch. Remove that subscription too.
+		if ordered := q.classify(i, p.Filters[i]); c.persistent && (filter != sent || !ordered) {
+			q.ordered, q.addedFor = append(q.ordered, len(p.Filters)), append(q.addedFor, i)
+			p.Filters, q.codes = append(p.Filters, sent), append(q.codes, mqtt.Success)
+		}
 	}
 	filterAt := func(i int) string { return p.Filters[i] }
 	return c.perform(q, requestSteps{

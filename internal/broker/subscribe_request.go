@@ -16,6 +16,7 @@ type request struct {
 	local         []int             // indexes of the filters whose subscriptions only this node keeps
 	ordered       []int             // indexes of the filters whose subscriptions the state machine keeps
 	undecided     []int             // the indexes in q.ordered that have no result yet; owned by the apply goroutine
+	addedFor      []int             // for each filter that onUnsubscribe has appended, the index of the client's filter
 	unapplied     int               // commands for q.ordered that were not applied yet; owned by the apply goroutine
 	size          int               // the bytes that all filters and user properties of the packet count while it waits
 	kept          int32             // the bytes that publisher.snapshots counts until q.ordered is applied
@@ -60,7 +61,11 @@ func (q *request) isLast() bool {
 func (q *request) answer() {
 	q.client.observer.answered(q)
 	if q.isUnsubscribe {
-		q.client.outbox.sendControl(&mqtt.Unsuback{PacketID: q.packetID, Codes: q.codes})
+		sent := len(q.codes) - len(q.addedFor)
+		for i, index := range q.addedFor {
+			q.codes[index] = min(q.codes[index], q.codes[sent+i]) // Success if either subscription existed
+		}
+		q.client.outbox.sendControl(&mqtt.Unsuback{PacketID: q.packetID, Codes: q.codes[:sent]})
 	} else {
 		q.client.outbox.sendControl(q.suback())
 		q.startProgress()

@@ -1,0 +1,51 @@
+package broker_test
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/broker"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+func TestUnsubscribeFromAFilterThatHasGainedAMeaning(t *testing.T) {
+	for _, filter := range []string{"$exclusive/a", "$queue/a/b", "$foxmq/presence/nobody/#", "$foxmq/holder/#"} {
+		for _, subscribed := range []string{"before", "after", "before and after"} {
+			t.Run(filter+" "+subscribed, func(t *testing.T) {
+				var at atomic.Uint64
+				config := broker.Config{EMQXTopics: true, Level: at.Load, MaxSessionExpiry: time.Hour}
+				// The hook runs after the translation, so the session stores the filter as an earlier release did.
+				config.Hooks.Subscribe = func(_ context.Context, _ *broker.ClientInfo, s *mqtt.Subscription) error {
+					s.Filter = strings.TrimPrefix(s.Filter, "plain/")
+					return nil
+				}
+				play(t, config, func(k *kit) {
+					_ = k.stream.Do(k.broker.Restored)
+					p := k.join("c", mqtt.V5, resuming)
+					if subscribed != "after" {
+						p.subscribe("plain/" + filter)
+					}
+					k.stream.rise(t)
+					at.Store(level.Shares)
+					if subscribed != "before" {
+						p.subscribe(filter)
+					}
+					p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{"never", filter, "#/a"}})
+					p.gets("UNSUBACK #2 11 00 8f")
+					_ = k.stream.Do(func(m *replica.Machine) {
+						if m.Subscribed("c", filter) || len(m.Shares("c")) > 0 {
+							t.Error("the session is still subscribed")
+						}
+					})
+					p.send(&mqtt.Unsubscribe{PacketID: 3, Filters: []string{filter}})
+					p.gets("UNSUBACK #3 11")
+				})
+			})
+		}
+	}
+}
