@@ -69,7 +69,11 @@ func (c *adminClient) exchange(ctx context.Context, method, path string, body an
 		return nil, err
 	}
 	defer answer.Close()
-	return io.ReadAll(io.LimitReader(answer, maxAdminAnswer))
+	data, err := io.ReadAll(io.LimitReader(answer, maxAdminAnswer+1))
+	if len(data) > maxAdminAnswer {
+		return nil, hint.With(fmt.Errorf("the answer is larger than %d MiB", maxAdminAnswer>>20), "ask for less, or use the HTTP API directly")
+	}
+	return data, err
 }
 
 // stream sends a GET request and returns the body of the answer. The timeout applies only until the answer begins.
