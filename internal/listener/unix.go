@@ -12,6 +12,9 @@ import (
 // unixMode allows foxmq's user and group to connect.
 const unixMode fs.FileMode = 0o660
 
+// errWindowsRefused is WSAECONNREFUSED. On Windows, syscall.ECONNREFUSED is a number that Go has made up and no socket returns.
+const errWindowsRefused = syscall.Errno(10061)
+
 // ListenUnix listens on a Unix socket, which Close removes. It replaces a socket left by a killed process. A socket in use, or any
 // other file at the path, is an error.
 func ListenUnix(path string) (net.Listener, error) {
@@ -43,11 +46,8 @@ func removeStale(path string) error {
 	switch {
 	case err == nil:
 		return errors.Join(fmt.Errorf("%s is in use", path), conn.Close())
-	case !errors.Is(err, syscall.ECONNREFUSED):
+	case !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, errWindowsRefused):
 		return fmt.Errorf("check whether the socket is in use: %w", err)
 	}
-	if err := os.Remove(path); err != nil {
-		return fmt.Errorf("remove stale socket: %w", err)
-	}
-	return nil
+	return os.Remove(path)
 }

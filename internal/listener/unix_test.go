@@ -1,5 +1,3 @@
-//go:build unix
-
 package listener
 
 import (
@@ -7,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -18,7 +17,7 @@ func TestUnixSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	info, err := os.Stat(path)
-	if err != nil || info.Mode() != fs.ModeSocket|unixMode {
+	if err != nil || runtime.GOOS != "windows" && info.Mode() != fs.ModeSocket|unixMode { // Windows has no such permissions
 		t.Errorf("%v, %v", info.Mode(), err)
 	}
 	client := dial(t, l.Addr())
