@@ -1,9 +1,9 @@
-// Package inspect shows operators the whole cluster from one node: clients, subscriptions, retained messages and the nodes'
-// statistics. Its types are those of the HTTP API, with EMQX's names where they fit.
+// Package inspect shows operators the whole cluster from one node: clients, subscriptions, retained messages, claims, timers and the
+// nodes' statistics. Its types are those of the HTTP API, with EMQX's names where they fit.
 //
-// Sessions, their subscriptions and retained messages are in the replicated state, which this node has. Only a client's own node knows its
-// user, address, rates and, if its session is not persistent, its subscriptions. This package asks the nodes for these details through
-// package rpc, and list.go merges the answers.
+// Sessions, their subscriptions, retained messages, claims and timers are in the replicated state, which this node has. Only a client's own
+// node knows its user, address, rates and, if its session is not persistent, its subscriptions. This package asks the nodes for these
+// details through package rpc, and list.go merges the answers.
 //
 // # Concurrency
 //
