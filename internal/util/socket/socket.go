@@ -57,16 +57,14 @@ func CheckBuffers(conn net.PacketConn, log *zap.Logger) {
 	if !ok {
 		return
 	}
-	if receive, send, ok := buffers(socket); ok && min(receive, send) < wanted {
-		once.Do(func() { warn(receive, send, log) })
-	}
-}
-
-func warn(receive, send int, log *zap.Logger) {
 	hint := "raise kern.ipc.maxsockbuf"
 	if runtime.GOOS == "linux" {
 		hint = "sysctl -w net.core.rmem_max=7340032 net.core.wmem_max=7340032"
 	}
-	log.Warn("small UDP buffers; packets may be lost under load", zap.Int("receive_bytes", receive),
-		zap.Int("send_bytes", send), zap.String("hint", hint))
+	if receive, send, ok := buffers(socket); ok && min(receive, send) < wanted {
+		once.Do(func() {
+			log.Warn("small UDP buffers; packets may be lost under load", zap.Int("receive_bytes", receive),
+				zap.Int("send_bytes", send), zap.String("hint", hint))
+		})
+	}
 }
