@@ -88,7 +88,7 @@ func withUserInFile(t *testing.T, password string) broker.Config {
 	}}
 }
 
-func TestAllSpellingsOfAUserCountTogether(t *testing.T) {
+func TestAllSpellingsOfAUserCountForItsQuota(t *testing.T) {
 	trusting := broker.Config{Access: func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, true }}
 	for _, test := range []struct {
 		config          broker.Config
@@ -99,6 +99,7 @@ func TestAllSpellingsOfAUserCountTogether(t *testing.T) {
 		{trusting, "", composed},
 	} {
 		playWithQuotas(t, test.config, func(k *kit) {
+			k.setQuotas(test.shown, 10)
 			k.join("c", mqtt.V5, as(decomposed, test.password))
 			if k.holds(test.shown, quota.PoolConnections) != 1 {
 				k.t.Errorf("%+q holds no connection", test.shown)
@@ -118,8 +119,19 @@ func TestAllSpellingsOfAUserCountTogether(t *testing.T) {
 	}
 }
 
+// Release 0058777 stored the name as it was sent. Under another name, the client would count as another user of its session.
+func TestAUserWithoutAQuotaKeepsItsSpelling(t *testing.T) {
+	playWithQuotas(t, withUserInFile(t, "p"), func(k *kit) {
+		k.join("c", mqtt.V5, as(decomposed, "p"))
+		if k.holds(decomposed, quota.PoolConnections) != 1 {
+			k.t.Errorf("%+q holds no connection", decomposed)
+		}
+	})
+}
+
 func TestASourceMayHaveAUserForEachSpelling(t *testing.T) {
 	playWithQuotas(t, newTown(composed, "a", decomposed, "b").config(), func(k *kit) {
+		k.setQuotas(composed, 10)
 		k.join("c", mqtt.V5, as(composed, "a"))
 		other := k.dial("c", mqtt.V5)
 		other.connect(as(decomposed, "b"))

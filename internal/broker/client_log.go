@@ -13,7 +13,6 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
-	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
@@ -62,11 +61,9 @@ func (s secrecy) show(name string, least secrecy) string {
 	return name
 }
 
-// shownUser returns the name by which the cluster knows the user, or an alias if that is a credential. FoxMQ's own logins accept any
-// Unicode spelling, so their names are normalized. For a source or a hook, two spellings may be two users.
+// shownUser returns the name by which the cluster knows the user, or an alias if that is a credential.
 func (c *client) shownUser() string {
-	_, inFile := c.first.login.(*users.Login)
-	if _, inCluster := c.first.login.(*replicated.Login); inFile || inCluster || c.handshake.trusted {
+	if c.handshake.normalized {
 		return c.handshake.userSecrecy.show(users.Normal(c.user), credential)
 	}
 	return c.handshake.userSecrecy.show(c.user, credential)

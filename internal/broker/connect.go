@@ -35,6 +35,7 @@ type handshake struct {
 	clean       bool      // CONNECT has Clean Start
 	nameIsToken bool      // copied from Grant.NameIsToken
 	trusted     bool      // an access rule has let the client in without a password; constant after handshake.check
+	normalized  bool      // the cluster knows the user by the usual Unicode spelling; constant after handshake.check
 	userSecrecy secrecy   // whether the user name must be hidden; constant after handshake.check
 	idSecrecy   secrecy   // whether the client id must be hidden; constant after handshake.check
 }
@@ -128,6 +129,7 @@ func (h *handshake) check(p *mqtt.Connect) error {
 		return err
 	}
 	h.noteSecrets(p, true)
+	h.normalized = h.spellingEvadesQuota()
 	if c.isBarred(c.user) { // a token or a hook may have named another user than CONNECT
 		return errBarred
 	}

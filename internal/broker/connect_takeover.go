@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -38,7 +39,7 @@ func (h *handshake) awaitOldConnection() {
 func streamKey(c *client) fair.Key {
 	key := fair.Key{Address: fair.Host(c.address), Client: maphash.String(idSeed, c.id)}
 	if c.user != "" {
-		key.User = maphash.String(idSeed, c.shownUser())
+		key.User = maphash.String(idSeed, users.Normal(c.user))
 	}
 	return key
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/users"
+	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/util/share"
 )
 
@@ -119,6 +120,20 @@ func (b *Broker) limitsOf(user string, granted UserLimits) *UserLimits {
 		PublishRate:  cmp.Or(granted.PublishRate, said.PublishRate),
 		PublishBytes: cmp.Or(granted.PublishBytes, said.PublishBytes),
 	}
+}
+
+// spellingEvadesQuota reports whether the user has a quota under the usual Unicode spelling of its name, but logged in with another one.
+// Users without a quota keep their spelling, since stored sessions and receipts have it.
+func (h *handshake) spellingEvadesQuota() (evades bool) {
+	c, usual := h.client, users.Normal(h.client.user)
+	_, inFile := c.first.login.(*users.Login)
+	_, inCluster := c.first.login.(*replicated.Login)
+	if usual != c.user && (inFile || inCluster || h.trusted) { // for a source or a hook, two spellings may be two users
+		_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
+			evades = m.ViewAccount(replica.UserNamed(h.userSecrecy.show(usual, credential))).Quota != replica.AllAmounts(replica.NoQuota)
+		})
+	}
+	return evades
 }
 
 // openQuota counts the client among its user's connections. It fails if these have reached the user's limit or the user's share of
