@@ -15,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // For each claimed name, the state machine keeps a line: the holder, and the connections that wait for it. The broker checks a client's
@@ -206,7 +207,7 @@ func (c *client) recheckClaim(name string) bool {
 
 // endsByClient lists the errors which show that the client has ended the connection. Unlike hasGone, it leaves out net.ErrClosed, which a
 // QUIC connection also returns after a time-out.
-var endsByClient = []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, syscall.ECONNRESET, syscall.EPIPE}
+var endsByClient = []error{errDisconnect, errKeepWill, io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, socket.ErrReset, syscall.EPIPE}
 
 // noteEnd records whether the client has ended the connection. The first error of a read or write decides, unless the socket has failed:
 // it reports a time-out to either the reader or the writer, and the other one, which may be faster, sees a close by the client.

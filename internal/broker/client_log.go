@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/util/logging"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // secrecy determines where a name is replaced by an alias (a pseudonym), because some clients send their token or password as the user name
@@ -101,6 +102,6 @@ func (c *client) logRefusal(what string, why zap.Field) {
 
 // hasGone reports whether the client has simply closed the connection, as the health checks of load balancers do.
 func hasGone(err error) bool {
-	gone := []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE}
+	gone := []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, socket.ErrReset, syscall.EPIPE}
 	return slices.ContainsFunc(gone, func(e error) bool { return errors.Is(err, e) })
 }

@@ -15,13 +15,14 @@ import (
 	"syscall"
 
 	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // ExplainInUse adds a hint to an error about a port that is occupied or privileged. The hint names the process that has the port, and
 // the flag that sets another port.
 func ExplainInUse(err error, flag string) error {
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errors.Is(err, socket.ErrInUse):
 		return hint.With(err, "stop %s, or choose another port with --%s", PortHolder(err), flag)
 	case errors.Is(err, syscall.EACCES):
 		return hint.With(err, "ports below 1024 are for privileged programs; choose another with --%s", flag)

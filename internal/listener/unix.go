@@ -6,14 +6,12 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"syscall"
+
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // unixMode allows foxmq's user and group to connect.
 const unixMode fs.FileMode = 0o660
-
-// errWindowsRefused is WSAECONNREFUSED. On Windows, syscall.ECONNREFUSED is a number that Go has made up and no socket returns.
-const errWindowsRefused = syscall.Errno(10061)
 
 // ListenUnix listens on a Unix socket, which Close removes. It replaces a socket left by a killed process. A socket in use, or any
 // other file at the path, is an error.
@@ -46,7 +44,7 @@ func removeStale(path string) error {
 	switch {
 	case err == nil:
 		return errors.Join(fmt.Errorf("%s is in use", path), conn.Close())
-	case !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, errWindowsRefused):
+	case !errors.Is(err, socket.ErrRefused):
 		return fmt.Errorf("check whether the socket is in use: %w", err)
 	}
 	return os.Remove(path)

@@ -10,12 +10,12 @@ import (
 	"io/fs"
 	"net"
 	"slices"
-	"syscall"
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/socket"
 )
 
 // cause returns the innermost error, without the context that wraps it.
@@ -33,7 +33,7 @@ func (c *Connection) Explain(err error) error {
 	}
 	server, why := c.reach.all[c.reach.at], cause(err)
 	help := remedy(err)
-	if errors.Is(why, io.EOF) || errors.Is(why, io.ErrUnexpectedEOF) || errors.Is(why, syscall.ECONNRESET) {
+	if errors.Is(why, io.EOF) || errors.Is(why, io.ErrUnexpectedEOF) || errors.Is(why, socket.ErrReset) {
 		why, help = errors.New("the server closed the connection"), otherProtocol[server.URL.Scheme]
 	}
 	short := fmt.Errorf("%s: %w", server, why)
@@ -73,7 +73,7 @@ func remedy(err error) string {
 		return fmt.Sprintf("connect to a name that the certificate has: %q", names)
 	}
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errors.Is(err, socket.ErrRefused):
 		return "nobody listens there: start a broker, such as foxmq dev, or name another with --server"
 	case errors.Is(err, fs.ErrNotExist):
 		return "there is no such socket: is the broker running with --unix-socket?"
