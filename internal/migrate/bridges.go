@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/foxmq/foxmq/internal/bridge/connector"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
 	"github.com/foxmq/foxmq/internal/util/files"
 )
@@ -20,7 +19,7 @@ func (t *translation) addBridges() {
 	for _, s := range t.bridges {
 		o := s.take("connection")
 		name := strings.Trim(regexp.MustCompile(`[^a-z0-9_]`).ReplaceAllString(strings.ToLower(o.value), "-"), "-_")
-		bridge := table{"name": name, "mqtt": t.remote(s, name)}
+		bridge := table{"name": name, "mqtt": t.remote(s, name, o.label)}
 		for _, line := range *s {
 			if line.name == "topic" {
 				t.addTopic(all, bridge, line)
@@ -38,19 +37,24 @@ func (t *translation) addBridges() {
 }
 
 // remote returns the table [bridge.mqtt]. It copies the files and the password, since a bridge reads only the directory of secrets.
-func (t *translation) remote(s *section, name string) table {
-	addr, _, _ := strings.Cut(s.take("address", "addresses").value, " ")
+func (t *translation) remote(s *section, name, label string) table {
+	addresses := cmp.Or(s.take("address", "addresses"), option{label: label})
+	first := regexp.MustCompile(`^\[?(\S*?)]?(?::([1-9]\d*))?(?: |$)`).FindStringSubmatch(addresses.value) // the port follows the last colon
+	t.want(isHost(first[1]), addresses, "want an address HOST[:PORT]; IPv6 needs the port, as in 2001:db8::1:1883")
+	addr := net.JoinHostPort(strings.Replace(first[1], "%", "%25", 1), cmp.Or(first[2], "1883")) // a URL escapes the % of a zone
 	r := table{
-		"url": "mqtt://" + connector.Address(addr, "1883"), "keep-alive": cmp.Or(s.take("keepalive_interval").value, "60") + "s",
+		"url": "mqtt://" + addr, "keep-alive": cmp.Or(s.take("keepalive_interval").value, "60") + "s",
 		"client-id": s.take("remote_clientid", "clientid").value, "username": s.take("remote_username", "username").value,
 		"alpn": s.take("bridge_alpn").value,
 	}
-	if private := s.take("try_private").value; s.take("bridge_protocol_version").value != "mqttv50" {
+	version := s.take("bridge_protocol_version")
+	t.want(slices.Contains([]string{"", "mqttv31", "mqttv311", "mqttv50"}, version.value), version, "want mqttv31, mqttv311 or mqttv50")
+	if private := s.take("try_private").value; version.value != "mqttv50" {
 		r["version"], r["bridge-bit"] = "3.1.1", private != "false"
 	}
 	hasAuthorities := slices.ContainsFunc(*s, func(o option) bool { return o.name == "bridge_cafile" || o.name == "bridge_capath" })
 	if s.take("bridge_tls_use_os_certs").value == "true" || hasAuthorities {
-		r["url"] = "mqtts://" + connector.Address(addr, "1883")
+		r["url"] = "mqtts://" + addr
 	}
 	for _, kind := range []string{"ca", "cert", "key"} {
 		if o := s.take("bridge_" + kind + "file"); o.value != "" {
@@ -66,21 +70,22 @@ func (t *translation) remote(s *section, name string) table {
 }
 
 // topicLine matches PATTERN [DIRECTION [QOS [LOCAL_PREFIX [REMOTE_PREFIX]]]]. Braces would be taken for placeholders.
-var topicLine = regexp.MustCompile(`(?i)^([^ {}]+)(?: (in|out|both)(?: ([012])(?: ([^ {}]+)(?: ([^ {}]+))?)?)?)?$`)
+// "" is the empty text. As in Mosquitto 2.1, a pattern with a space is in quotes. A comment may follow.
+var topicLine = regexp.MustCompile(`(?i)^(?:""|"([^"{}]* [^"{}]*)"|([^\s"{}][^\s{}]*))` +
+	`(?:\s+(in|out|both)(?:\s+([012])(?:\s+(?:""|([^\s{}#+]+))(?:\s+(?:""|([^\s{}#+]+)))?)?)?)?(?:\s+#.*)?$`)
 
 // addTopic adds the rules for a topic line to a bridge, except those that FoxMQ would refuse after the earlier bridges.
 func (t *translation) addTopic(earlier []table, bridge table, o option) {
 	m := topicLine.FindStringSubmatch(o.value)
 	if m == nil {
-		t.want(false, o, "want PATTERN [in|out|both [QOS [LOCAL_PREFIX REMOTE_PREFIX]]], without braces")
+		t.want(false, o, "want PATTERN [in|out|both [QOS [LOCAL_PREFIX REMOTE_PREFIX]]], without braces; quote only a pattern with a space")
 		return
 	}
-	text := func(word string) string { return strings.TrimPrefix(word, `""`) } // "" stands for the empty text
-	pattern, way, qosText, local, remote := text(m[1]), strings.ToLower(m[2]), m[3], text(m[4]), text(m[5])
-	qos, _ := strconv.Atoi(qosText) // 0 if it is missing
+	pattern, way, qos, local, remote := m[1]+m[2], strings.ToLower(m[3]), bridgeQoS[m[4]], m[5], m[6]
+	t.want(local+pattern != "" && remote+pattern != "", o, "want both prefixes, since the pattern is empty")
 	rules := map[string]table{
-		"out": {"filter": local + pattern, "to": remote + template(local, pattern), "max-qos": min(qos, 1)},
-		"in":  {"from": remote + pattern, "to": local + template(remote, pattern), "max-qos": min(qos, 1)},
+		"out": {"filter": local + pattern, "to": remote + template(local, pattern), "max-qos": qos},
+		"in":  {"from": remote + pattern, "to": local + template(remote, pattern), "max-qos": qos},
 	}
 	directions := map[string][]string{"": {"out"}, "out": {"out"}, "in": {"in"}, "both": {"out", "in"}}
 	for _, direction := range directions[way] {

@@ -78,9 +78,11 @@ func (t *translation) takeCertificate(s *section) string {
 
 func (t *translation) addListener(s *section, own, chosen login) {
 	o, cert := s.take("listener"), t.takeCertificate(s)
-	port, host, _ := strings.Cut(o.value, " ")
+	words := append(strings.Fields(o.value), "")
+	port, host := words[0], words[1] // Mosquitto ignores further words
 	_, err := strconv.ParseUint(port, 10, 16)
-	t.want(err == nil, o, "want a port from 0 to 65535")
+	valid := port == "0" && host != "" || port[0] != '0' && (host == "" || isHost(host))
+	t.want(err == nil && valid, o, "want a port up to 65535 and an optional host without brackets, or 0 and a socket's path")
 	domain := s.take("socket_domain")
 	anyHost, known := map[string]string{"": "", "ipv4": "0.0.0.0", "ipv6": "::"}[domain.value]
 	t.want(known, domain, "want ipv4 or ipv6")
@@ -90,8 +92,7 @@ func (t *translation) addListener(s *section, own, chosen login) {
 	if port == "0" {
 		key, addr = "unix-socket", abs(host)
 	}
-	earlierCert := t.settings["tls-cert-file"]
-	switch {
+	switch earlierCert := t.settings["tls-cert-file"]; {
 	case kind == "", port == "0" && kind != "mqtt", own.authorities != "" && kind != "mqtts":
 		t.note(o, "left out: FoxMQ has no such listener")
 	case own != chosen, t.settings[key] != nil, cert != "" && earlierCert != nil && earlierCert != cert:
@@ -103,10 +104,14 @@ func (t *translation) addListener(s *section, own, chosen login) {
 			maps.Copy(t.settings, table{"tls-client-ca-file": own.authorities, "tls-client-crl-file": abs(crl), "tls-username-from-cert": true})
 		}
 		maps.Copy(t.settings, present(table{"tls-cert-file": cert, "tls-key-file": abs(s.take("keyfile").value)}))
-		if unreached[host] != nil {
+		ip := net.ParseIP(host)
+		t.ipv4, t.ipv6 = t.ipv4 || ip.To4() != nil, t.ipv6 || strings.Contains(host, ":") && !ip.IsLoopback()
+		if ip.IsUnspecified() {
 			t.note(o, "users.toml denies the other IP version, on all listeners")
-			t.access = append(t.access, table{"action": "deny", "networks": unreached[host]})
+			t.access = append(t.access, table{"action": "deny", "networks": unreached[ip.String()]})
 		}
+		shutOut := t.ipv4 && t.ipv6 && t.access != nil // the rule for one listener denies all clients of another
+		t.want(!shutOut, o, "FoxMQ cannot limit the IP version per listener; to serve both, import a copy without 0.0.0.0, :: and socket_domain")
 		return
 	}
 	*s = nil // its other options no longer matter

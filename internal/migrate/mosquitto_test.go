@@ -88,3 +88,52 @@ func TestValues(t *testing.T) {
 		}
 	}
 }
+
+// The expectations follow src/conf.c of Mosquitto 2.1.
+func TestAddressesAndTopicsAreReadAsByMosquitto(t *testing.T) {
+	const to, websockets = "connection b\ntopic a\naddress ", "\nprotocol websockets\n"
+	for text, want := range map[string]string{
+		to + "2001:db8::1:8883 other":                         "'mqtt://[2001:db8::1]:8883'",
+		to + "::1:18830":                                      "'mqtt://[::1]:18830'",
+		to + "[::1]:8883":                                     "'mqtt://[::1]:8883'",
+		to + "fe80::1%eth0:1883":                              "'mqtt://[fe80::1%25eth0]:1883'",
+		bridge + "bridge_protocol_version mqttv31":            "version = '3.1.1'",
+		bridge + `topic "hall  1/#" in 1 "" r/ # why`:         "from = 'r/hall  1/#'",
+		bridge + `topic "b in 0 c"`:                           "filter = 'b in 0 c'",
+		bridge + `topic b out 0 ""l/ r/`:                      `filter = '""l/b'`,
+		bridge + "topic \"\"\tout  0 l r":                     "filter = 'l'",
+		bridge + "topic # in 0 # why":                         "from = '#'",
+		"listener 1 ::0":                                      "0.0.0.0/0",
+		"listener 1 0:0:0:0:0:0:0:0":                          "0.0.0.0/0",
+		"listener 1 localhost":                                "'localhost:1'",
+		"listener 1 127.0.0.1 192.0.2.1":                      "'127.0.0.1:1'",
+		"listener 1 0.0.0.0\nlistener 1 ::":                   ":2: listener: left out",
+		"listener 1 ::1\nlistener 2 0.0.0.0" + websockets:     "2000::/3",
+		"listener 1 0.0.0.0\nlistener 2 0.0.0.0" + websockets: "2000::/3",
+	} {
+		if got, err := translate(t, text); err != nil || !strings.Contains(got, want) {
+			t.Errorf("%q: want %q: %v\n%s", text, want, err, got)
+		}
+	}
+	for text, want := range map[string]string{
+		to + "2001:db8::1":                                 ":3: address: want",
+		to + "mqtt://example.org":                          ":3: address: want",
+		to + "example.org:0":                               ":3: address: want",
+		"connection b\ntopic a":                            ":1: connection: want",
+		bridge + "bridge_protocol_version mqttv5":          ":4: bridge_protocol_version: want",
+		bridge + `topic "b"`:                               ":4: topic: want",
+		bridge + `topic "b in`:                             ":4: topic: want",
+		bridge + `topic "" out 0 l`:                        ":4: topic: want",
+		bridge + `topic b out 0 +/ r/`:                     ":4: topic: want",
+		"listener 1 [::]":                                  ":1: listener: want",
+		"listener 1 127.0.0.1:1":                           ":1: listener: want",
+		"listener 1\nlistener 0":                           ":2: listener: want",
+		"listener 1 0.0.0.0\nlistener 2 ::" + websockets:   ":2: listener: FoxMQ cannot",
+		"listener 1 127.0.0.1\nlistener 2 ::" + websockets: ":2: listener: FoxMQ cannot",
+		"listener 1\nsocket_domain ipv4\nlistener 2 2001:db8::1" + websockets: ":3: listener: FoxMQ cannot",
+	} {
+		if _, err := translate(t, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: want %q: %v", text, want, err)
+		}
+	}
+}

@@ -9,9 +9,7 @@ import (
 
 // anyOf matches a whole text against any of the expressions in a list that is separated by white space.
 func anyOf(list string) func(string) bool {
-	compiled := sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile("^(" + strings.Join(strings.Fields(list), "|") + ")$")
-	})
+	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^(" + strings.Join(strings.Fields(list), "|") + ")$") })
 	return func(text string) bool { return compiled().MatchString(text) } // compiled late, so that a node does not pay for it
 }
 
@@ -21,7 +19,7 @@ var (
 	ofListener = anyOf(`protocol socket_domain bind_interface mount_point (ca|cert|key|crl)file capath tls_.* psk_hint
 		require_certificate use_.* max(imum)?_qos listener_allow_anonymous`)
 	ofBridge = anyOf(`address(es)? topic bridge_.* (remote_)?(clientid|username|password) keepalive_interval start_type try_private`)
-	isText   = anyOf(`.*(file|path|_dir) (remote_)?(clientid|username|password) clientid_prefixes`) // # begins no comment in these
+	isText   = anyOf(`.*(file|path|_dir) (remote_)?(clientid|username|password) clientid_prefixes topic`) // these keep their spaces and #
 	isSwitch = anyOf(`.*allow_.* per_listener_settings require_certificate use_.* try_private retain_available bridge_(outgoing_retain|tls_use_os_certs)`)
 	switches = map[string]string{"true": "true", "1": "true", "false": "false", "0": "false"}
 
@@ -36,6 +34,8 @@ var (
 		packet_buffer_size cleansession local_.* notification.* (restart|idle)_timeout round_robin threshold max_qos
 		retain_available bridge_(insecure|attempt_unsubscribe|bind_address|outgoing_retain|max_.*|tcp_.*|receive_maximum|reload_type))=.*
 		(bridge_)?tls_version=tlsv1(.[13])? start_type=(lazy|once) allow_anonymous=true`)
+	// isHost matches the form of a name or IPv4 address, or of a short or full IPv6 address with an optional zone.
+	isHost = anyOf(`[\w.-]+ ([\w:]*::[\w:.]*|(\w+:){7}\w+)(%[\w.-]+)?`)
 	// kinds are FoxMQ's listeners for each protocol, by whether they use TLS.
 	kinds = map[string]map[bool]string{"mqtt": {false: "mqtt", true: "mqtts"}, "websockets": {false: "websockets", true: "secure-websockets"}}
 	// unreached are the networks that cannot reach Mosquitto at an address where FoxMQ listens for both IPv4 and IPv6.
@@ -53,5 +53,6 @@ var (
 		{"persistent_client_expiration", "max-session-expiry", "seconds", 1, math.MaxUint32},
 		{"sys_interval", "sys-interval", "seconds", 0, 3600},
 	}
-	units = map[string]int64{"": 1, "h": 3600, "d": 86400, "w": 7 * 86400, "m": 30 * 86400, "y": 365 * 86400}
+	bridgeQoS = map[string]int{"": 0, "0": 0, "1": 1, "2": 1}
+	units     = map[string]int64{"": 1, "h": 3600, "d": 86400, "w": 7 * 86400, "m": 30 * 86400, "y": 365 * 86400}
 )
