@@ -87,8 +87,7 @@ func (t *translation) addTopic(earlier []table, bridge table, o option) {
 		"out": {"filter": local + pattern, "to": remote + template(local, pattern), "max-qos": qos},
 		"in":  {"from": remote + pattern, "to": local + template(remote, pattern), "max-qos": qos},
 	}
-	directions := map[string][]string{"": {"out"}, "out": {"out"}, "in": {"in"}, "both": {"out", "in"}}
-	for _, direction := range directions[way] {
+	for _, direction := range map[string][]string{"": {"out"}, "out": {"out"}, "in": {"in"}, "both": {"out", "in"}}[way] {
 		trial := maps.Clone(bridge)
 		accepted, _ := bridge[direction].([]table)
 		trial[direction] = append(accepted, rules[direction])

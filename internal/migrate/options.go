@@ -9,7 +9,8 @@ import (
 
 // anyOf matches a whole text against any of the expressions in a list that is separated by white space.
 func anyOf(list string) func(string) bool {
-	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^(" + strings.Join(strings.Fields(list), "|") + ")$") })
+	alternatives := strings.Join(strings.Fields(list), "|")
+	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile("^(" + alternatives + ")$") })
 	return func(text string) bool { return compiled().MatchString(text) } // compiled late, so that a node does not pay for it
 }
 
