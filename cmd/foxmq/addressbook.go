@@ -22,7 +22,6 @@ func newAddressBook() *cobra.Command {
 }
 
 func newNewKey() *cobra.Command {
-	var dir string
 	cmd := newCommand("new-key", "Create a node's private key on the node's own machine, and print the public key")
 	cmd.Long = `Create a node's private key on the node's own machine, and print the public key.
 
@@ -32,12 +31,13 @@ address book that this writes into the key's directory. The private key never le
   ssh b foxmq address-book new-key >b.pub
 
 Existing files are never replaced. If a node finds several keys in its directory, it uses the one that is in its address book.`
+	dir := cmd.Flags().StringP("output-dir", "O", config.DefaultDir, "the node's configuration `directory`")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		key, err := addressbook.NewKey()
 		if err != nil {
 			return err
 		}
-		path, public, err := addressbook.WriteKey(dir, key)
+		path, public, err := addressbook.WriteKey(*dir, key)
 		if err != nil {
 			return err
 		}
@@ -45,7 +45,6 @@ Existing files are never replaced. If a node finds several keys in its directory
 		_, err = cmd.OutOrStdout().Write(public)
 		return err
 	}
-	cmd.Flags().StringVarP(&dir, "output-dir", "O", config.DefaultDir, "the node's configuration `directory`")
 	return cmd
 }
 
@@ -74,12 +73,9 @@ func newFromRange() *cobra.Command {
 
 func newFromList() *cobra.Command {
 	var out bookOutput
-	cmd := &cobra.Command{
-		Use:   "from-list ADDR...",
-		Short: "Write an address book for nodes at the given UDP addresses, each host:port",
-		Args:  arguments(1, event.MaxMembers),
-		RunE:  func(cmd *cobra.Command, args []string) error { return out.write(cmd, args) },
-	}
+	cmd := newCommand("from-list ADDR...", "Write an address book for nodes at the given UDP addresses, each host:port")
+	cmd.Args = arguments(1, event.MaxMembers)
+	cmd.RunE = out.write
 	out.bind(cmd)
 	return cmd
 }

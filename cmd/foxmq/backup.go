@@ -33,12 +33,12 @@ Keep the configuration directory of each node as well: its key, users.toml, secr
 const backupTimeout = 90 * time.Second
 
 func newBackup() *cobra.Command {
-	var history bool
 	cmd := newCommand("backup FILE", "Write a backup of the running cluster to a file")
 	cmd.Long = backupLong
+	history := cmd.Flags().Bool("history", false, "include the history that the node keeps")
 	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		out, summary := cmd.OutOrStdout(), cmd.OutOrStdout()
-		write := func(to io.Writer) error { return saveBackup(cmd, node, history, to, summary) }
+		write := func(to io.Writer) error { return saveBackup(cmd, node, *history, to, summary) }
 		if args[0] != "-" {
 			if info, err := os.Stat(args[0]); err == nil && !info.Mode().IsRegular() { // never replace a device such as /dev/null
 				return usagef("%s is not a regular file; foxmq backup - writes to standard output", args[0])
@@ -51,7 +51,6 @@ func newBackup() *cobra.Command {
 		summary = cmd.ErrOrStderr()
 		return write(out)
 	})
-	cmd.Flags().BoolVar(&history, "history", false, "include the history that the node keeps")
 	timeout := cmd.Flags().Lookup("timeout")
 	timeout.DefValue = backupTimeout.String()
 	_ = timeout.Value.Set(timeout.DefValue) // cannot fail: the value is a valid duration

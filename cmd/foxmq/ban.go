@@ -85,15 +85,13 @@ func banEnd(b *admin.Ban, never string) string {
 }
 
 func newDisconnect() *cobra.Command {
-	var session bool
 	cmd := newCommand("disconnect CLIENT_ID", "Close a client's connection, whichever node it is connected to")
 	cmd.Long = `Close a client's connection, whichever node it is connected to. Its will is published, its session is kept, and it may
 connect again. To prevent that, use foxmq ban.
 
 --admin-addr also reads FOXMQ_ADMIN_ADDR, and the token may be in FOXMQ_ADMIN_TOKEN.`
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		return node.call(cmd.Context(), http.MethodDelete, "/v1/clients/"+pathSegment(args[0])+"?session="+strconv.FormatBool(session), nil, nil)
+	session := cmd.Flags().Bool("session", false, "also delete its session with its subscriptions and queued messages, even if it is not connected")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		return node.call(cmd.Context(), http.MethodDelete, "/v1/clients/"+pathSegment(args[0])+"?session="+strconv.FormatBool(*session), nil, nil)
 	})
-	cmd.Flags().BoolVar(&session, "session", false, "also delete its session with its subscriptions and queued messages, even if it is not connected")
-	return cmd
 }

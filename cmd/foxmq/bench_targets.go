@@ -59,12 +59,9 @@ func clusterTarget(name string, nodes int) bench.Target {
 }
 
 // countEvents is a bench.EventCounter. It adds up the sequence numbers of the nodes' last events.
-func countEvents(ctx context.Context, b bench.Broker) (count uint64, _ error) {
+func countEvents(ctx context.Context, b bench.Broker) (uint64, error) {
 	answers, err := askAll(ctx, container.Map(b.Admins, adminAccess{}.client), readyWithin)
-	for _, a := range answers {
-		count += a.status.Node.Own
-	}
-	return count, err
+	return container.Sum(answers, func(a answer) uint64 { return a.status.Node.Own }), err
 }
 
 // planBenchNodes chooses free ports for the nodes.

@@ -82,18 +82,19 @@ func newBridgeSwitch(verb, short string) *cobra.Command {
 }
 
 func newBridgeSkip() *cobra.Command {
-	var to uint64
-	var all, refused bool
 	cmd := newCommand("skip NAME", "Skip a bridge's oldest unsent message, or several")
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
-		path, query := "/v1/bridges/"+pathSegment(args[0]), fmt.Sprint("all=", all)
+	to := cmd.Flags().Uint64("to", 0, "skip everything before this `index`")
+	all := cmd.Flags().Bool("all", false, "skip all unsent messages")
+	refused := cmd.Flags().Bool("refused", false, "delete the stored messages that the bridge could not deliver (see foxmq bridge refused)")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		path, query := "/v1/bridges/"+pathSegment(args[0]), fmt.Sprint("all=", *all)
 		switch indexed := cmd.Flags().Changed("to"); {
-		case indexed && all || refused && (indexed || all):
+		case indexed && *all || *refused && (indexed || *all):
 			return usagef("give only one of --to, --all and --refused")
-		case refused:
+		case *refused:
 			return node.call(cmd.Context(), http.MethodDelete, path+"/refused", nil, nil)
 		case indexed:
-			query = fmt.Sprint("to=", to)
+			query = fmt.Sprint("to=", *to)
 		}
 		var loss bridge.Loss
 		if err := node.call(cmd.Context(), http.MethodPost, path+"/skip?"+query, nil, &loss); err != nil {
@@ -102,27 +103,21 @@ func newBridgeSkip() *cobra.Command {
 		fmt.Fprintf(cmd.OutOrStdout(), "skipped the indexes %d to %d\n", loss.First, loss.Last)
 		return nil
 	})
-	cmd.Flags().Uint64Var(&to, "to", 0, "skip everything before this `index`")
-	cmd.Flags().BoolVar(&all, "all", false, "skip all unsent messages")
-	cmd.Flags().BoolVar(&refused, "refused", false, "delete the stored messages that the bridge could not deliver (see foxmq bridge refused)")
-	return cmd
 }
 
 func newBridgeList() *cobra.Command {
-	var asJSON bool
 	cmd := newCommand("list", "List the bridges with the node that runs each, and how far behind it is")
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	asJSON := cmd.Flags().Bool("json", false, "show them as JSON")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var list bridge.Overview
 		if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges", nil, &list); err != nil {
 			return err
 		}
-		if !asJSON {
+		if !*asJSON {
 			return writeBridges(cmd.OutOrStdout(), &list)
 		}
 		return writeIndented(cmd.OutOrStdout(), list)
 	})
-	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON")
-	return cmd
 }
 
 func writeBridges(w io.Writer, list *bridge.Overview) error {

@@ -36,25 +36,23 @@ func newBridgeRefused() *cobra.Command {
 // newRefusedChange returns a command that acts on one or all of the refused messages that a bridge has set aside. The function run gets the
 // bridge's path in the API, and the message's id as an escaped path segment with a leading slash. With --all, id is empty.
 func newRefusedChange(verb, short string, run func(cmd *cobra.Command, node *adminClient, path, id string) error) *cobra.Command {
-	var all bool
-	cmd := newAdminCommand(newCommand(verb+" NAME [ID]", short),
-		func(cmd *cobra.Command, node *adminClient, args []string) error {
-			if all != (len(args) == 1) || args[len(args)-1] == "" {
-				return usagef("give the bridge's name, and either an ID or --all")
-			}
-			if all {
-				return run(cmd, node, "/v1/bridges/"+pathSegment(args[0]), "")
-			}
-			return run(cmd, node, "/v1/bridges/"+pathSegment(args[0]), "/"+pathSegment(args[1]))
-		})
-	cmd.Flags().BoolVar(&all, "all", false, "all messages that the bridge has set aside")
-	return cmd
+	cmd := newCommand(verb+" NAME [ID]", short)
+	all := cmd.Flags().Bool("all", false, "all messages that the bridge has set aside")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		if *all != (len(args) == 1) || args[len(args)-1] == "" {
+			return usagef("give the bridge's name, and either an ID or --all")
+		}
+		if *all {
+			return run(cmd, node, "/v1/bridges/"+pathSegment(args[0]), "")
+		}
+		return run(cmd, node, "/v1/bridges/"+pathSegment(args[0]), "/"+pathSegment(args[1]))
+	})
 }
 
 func newRefusedList() *cobra.Command {
-	var asJSON bool
 	cmd := newCommand("list [NAME]", "List the refused messages of all bridges, or of one bridge, even a removed one")
-	newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+	asJSON := cmd.Flags().Bool("json", false, "show them as JSON")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		all := []bridge.Refusal{}
 		for query, more := (url.Values{"name": args, "limit": {"1000"}}), true; more; {
 			var page bridge.Refusals
@@ -63,7 +61,7 @@ func newRefusedList() *cobra.Command {
 			}
 			all, query["cursor"], more = append(all, page.Data...), []string{page.Cursor}, page.Cursor != ""
 		}
-		if asJSON {
+		if *asJSON {
 			return writeIndented(cmd.OutOrStdout(), all)
 		}
 		t := newTable(cmd.OutOrStdout(), "BRIDGE\tID\tTIME\tTOPIC\tREASON")
@@ -72,6 +70,4 @@ func newRefusedList() *cobra.Command {
 		}
 		return t.Flush()
 	})
-	cmd.Flags().BoolVar(&asJSON, "json", false, "show them as JSON")
-	return cmd
 }

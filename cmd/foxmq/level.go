@@ -21,13 +21,13 @@ A member that will never return blocks the new level. --without tells one node t
 two thirds of the nodes have been told, the level rises without those members; they can return later with the new program.`
 
 func newLevel() *cobra.Command {
-	var without []int
 	cmd := newCommand("level", "Show the machine level of the cluster, and what keeps it from rising")
 	cmd.Long = levelLong
-	newAdminCommand(cmd, func(cmd *cobra.Command, asked *adminClient, _ []string) error {
+	without := cmd.Flags().IntSlice("without", nil, "`members` not to wait for, by number, such as 2 or 2,5")
+	return newAdminCommand(cmd, func(cmd *cobra.Command, asked *adminClient, _ []string) error {
 		method, body := http.MethodGet, any(nil)
 		if cmd.Flags().Changed("without") {
-			method, body = http.MethodPost, admin.LevelRequest{Without: without}
+			method, body = http.MethodPost, admin.LevelRequest{Without: *without}
 		}
 		var s node.LevelStatus
 		if err := asked.call(cmd.Context(), method, "/v1/level", body, &s); err != nil {
@@ -36,8 +36,6 @@ func newLevel() *cobra.Command {
 		fmt.Fprintln(cmd.OutOrStdout(), describeLevel(&s))
 		return nil
 	})
-	cmd.Flags().IntSliceVar(&without, "without", nil, "`members` not to wait for, by number, such as 2 or 2,5")
-	return cmd
 }
 
 // describeLevel returns one line with a node's machine level, and what must happen before the cluster moves to the next level.

@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"slices"
-	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/hint"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const membersLong = `Show the members of the cluster, and the changes that are under way.
@@ -95,11 +95,7 @@ func newMembersCommand(cmd *cobra.Command, run func(*cobra.Command, admins, []st
 // each calls f for all nodes at once, and returns the error of each.
 func (a admins) each(f func(i int, node *adminClient) error) []error {
 	errs := make([]error, len(a))
-	var all sync.WaitGroup
-	for i, node := range a {
-		all.Go(func() { errs[i] = f(i, node) })
-	}
-	all.Wait()
+	pace.Parallel(a, func(i int, node *adminClient) { errs[i] = f(i, node) })
 	return errs
 }
 

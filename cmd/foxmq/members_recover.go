@@ -31,10 +31,10 @@ Data that only the missing members had is lost. If they come back, they cannot c
 func newMembersRecover() *cobra.Command {
 	var o foxmq.Options
 	settings := bindSettings(&o)
-	var dryRun bool
-	var dir string
 	cmd := newCommand("recover [CONFIG_DIR]", "Create a new cluster from a surviving node when too many members are permanently lost")
 	cmd.Long = recoverLong
+	dryRun := cmd.Flags().Bool("dry-run", false, "only show the last index that this node has")
+	dir := cmd.Flags().StringP("output-dir", "O", "recovered.d", "configuration `directory` to create; it will also contain the data")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := configure(&o, settings, args); err != nil {
 			return err
@@ -46,24 +46,22 @@ func newMembersRecover() *cobra.Command {
 		if _, err := os.Stat(id.DataDir); err != nil || id.Key == nil {
 			return hint.With(fmt.Errorf("there are no data in %s", id.DataDir), "name the directories as for foxmq run")
 		}
-		if dryRun {
+		if *dryRun {
 			_, err = salvage(cmd, id, nil)
 			return err
 		}
-		kept, err := writeRecovered(cmd, id, dir)
+		kept, err := writeRecovered(cmd, id, *dir)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n", dir, kept.Index)
+		fmt.Fprintf(cmd.OutOrStdout(), "wrote %s; whatever was acknowledged after index %d is lost\nstart it with: foxmq run %[1]s\n", *dir, kept.Index)
 		describeRestored(cmd.ErrOrStderr(), kept)
-		fmt.Fprintf(cmd.ErrOrStderr(), "left out: users.toml, secrets and settings; copy them to %s\n", dir)
+		fmt.Fprintf(cmd.ErrOrStderr(), "left out: users.toml, secrets and settings; copy them to %s\n", *dir)
 		return nil
 	}
 	for _, name := range []string{"secret-key-file", "secret-key", "data-dir"} {
 		cmd.Flags().AddFlag(settings.Lookup(name))
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the last index that this node has")
-	cmd.Flags().StringVarP(&dir, "output-dir", "O", "recovered.d", "configuration `directory` to create; it will also contain the data")
 	return cmd
 }
 

@@ -62,11 +62,7 @@ type publication struct {
 
 func newPub() *cobra.Command {
 	p := &publication{}
-	cmd := &cobra.Command{
-		Use:   "pub TOPIC [MESSAGE]",
-		Short: "Publish messages",
-		Long:  pubLong,
-	}
+	cmd := &cobra.Command{Use: "pub TOPIC [MESSAGE]", Short: "Publish messages", Long: pubLong}
 	config.Bind(cmd.Flags(), p)
 	p.bindInstructions(cmd.Flags())
 	return withConnection(cmd, &p.connection, p.run)

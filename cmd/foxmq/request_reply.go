@@ -40,11 +40,7 @@ type replier struct {
 
 func newReply() *cobra.Command {
 	r := &replier{}
-	cmd := &cobra.Command{
-		Use:   "reply FILTER [TEXT]",
-		Short: "Reply to requests",
-		Long:  replyLong,
-	}
+	cmd := &cobra.Command{Use: "reply FILTER [TEXT]", Short: "Reply to requests", Long: replyLong}
 	config.Bind(cmd.Flags(), r)
 	r.printer.Bind(cmd.Flags())
 	return withConnection(cmd, &r.connection, r.run)
@@ -145,11 +141,7 @@ type request struct {
 
 func newRequest() *cobra.Command {
 	r := &request{}
-	cmd := &cobra.Command{
-		Use:   "request TOPIC MESSAGE",
-		Short: "Publish a request and print the reply",
-		Long:  requestLong,
-	}
+	cmd := &cobra.Command{Use: "request TOPIC MESSAGE", Short: "Publish a request and print the reply", Long: requestLong}
 	config.Bind(cmd.Flags(), r)
 	r.printer.Bind(cmd.Flags())
 	return withConnection(cmd, &r.connection, r.run)

@@ -49,11 +49,7 @@ type subscription struct {
 
 func newSub() *cobra.Command {
 	s := &subscription{}
-	cmd := &cobra.Command{
-		Use:   "sub FILTER...",
-		Short: "Print the messages of topics",
-		Long:  subLong,
-	}
+	cmd := &cobra.Command{Use: "sub FILTER...", Short: "Print the messages of topics", Long: subLong}
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&s.topics, "topic", "t", nil, "topic `filter` to subscribe to; an alternative to the arguments")
 	flags.StringArrayVarP(&s.exclude, "filter-out", "T", nil, "`filter` for topics whose messages are not printed")

@@ -16,14 +16,14 @@ func usersFile(cmd *cobra.Command, path *string) *cobra.Command {
 
 func newUserList() *cobra.Command {
 	var path string
-	var asJSON bool
 	cmd := newCommand("list", "Print the names of the users, and with --cluster their permissions")
+	asJSON := cmd.Flags().Bool("json", false, "print names and limits as JSON")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		list, err := users.List(path)
 		if err != nil {
 			return err
 		}
-		if asJSON {
+		if *asJSON {
 			return writeIndented(cmd.OutOrStdout(), list)
 		}
 		for _, user := range list {
@@ -31,8 +31,7 @@ func newUserList() *cobra.Command {
 		}
 		return nil
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print names and limits as JSON")
-	return orCluster(usersFile(cmd, &path), listClusterUsers(&asJSON), "file")
+	return orCluster(usersFile(cmd, &path), listClusterUsers(asJSON), "file")
 }
 
 func newUserRemove() *cobra.Command {

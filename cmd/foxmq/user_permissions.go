@@ -29,14 +29,13 @@ The rules of the special user * apply to all users that have no rules of their o
 user's own rules. Changes apply to connected clients at once.`
 
 func newUserPermit() *cobra.Command {
-	var superuser bool
 	cmd := newCommand("permit USERNAME [RULE...]", "Set the permissions of a user of the cluster")
 	cmd.Long = permitLong
 	cmd.Args = arguments(1, 1<<16)
 	cmd.RunE = func(*cobra.Command, []string) error {
 		return usagef("permit is for users of the cluster: add --cluster; permissions.toml has the permissions of other users")
 	}
-	cmd.Flags().BoolVar(&superuser, "superuser", false, "the user may do everything, whatever the rules say")
+	superuser := cmd.Flags().Bool("superuser", false, "the user may do everything, whatever the rules say")
 	return orCluster(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
 		rights := make([]aclRule, len(args)-1)
 		for i, rule := range args[1:] {
@@ -45,7 +44,7 @@ func newUserPermit() *cobra.Command {
 				return err
 			}
 		}
-		change := map[string]any{"acl": rights, "is_superuser": superuser}
+		change := map[string]any{"acl": rights, "is_superuser": *superuser}
 		return sendUser(cmd, node, http.MethodPatch, userPath(args[0]), change, "changed")
 	})
 }

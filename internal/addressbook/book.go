@@ -13,11 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Member is one node of the cluster.
@@ -147,8 +147,7 @@ var (
 func (b *Book) Unreachable(lookup func(host string) error) []error {
 	oneMachine := !slices.ContainsFunc(b.Members, func(m Member) bool { return !hostOf(m.Addr).IsLoopback() })
 	problems := make([]error, len(b.Members))
-	var lookups sync.WaitGroup
-	for i, m := range b.Members {
+	pace.Parallel(b.Members, func(i int, m Member) {
 		switch ip := hostOf(m.Addr); {
 		case ip.IsUnspecified():
 			problems[i] = errEverywhere
@@ -156,10 +155,9 @@ func (b *Book) Unreachable(lookup func(host string) error) []error {
 			problems[i] = errLoopback
 		case !ip.IsValid() && lookup != nil:
 			host, _, _ := net.SplitHostPort(m.Addr)
-			lookups.Go(func() { problems[i] = lookup(host) })
+			problems[i] = lookup(host)
 		}
-	}
-	lookups.Wait()
+	})
 	var found []error
 	for i, problem := range problems {
 		if problem != nil {

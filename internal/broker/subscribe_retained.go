@@ -5,6 +5,7 @@ import (
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/loss"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // One fetch of retained messages returns at most replayBatch messages and about replayBytes bytes, and visits at most replaySteps topics.
@@ -39,10 +40,7 @@ func (r *replay) add(filter string, s subscription) { r.rest = append(r.rest, re
 
 // mark returns the queue entry that stands for the replay.
 func (r *replay) mark() session.Entry[outgoing] {
-	size := entryOverhead
-	for _, s := range r.rest {
-		size += len(s.filter) + entryOverhead
-	}
+	size := entryOverhead + container.Sum(r.rest, func(s replayed) int { return len(s.filter) + entryOverhead })
 	return session.Entry[outgoing]{Message: outgoing{extras: &entryExtras{replay: r}}, Size: size, Mark: true}
 }
 

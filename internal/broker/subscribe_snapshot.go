@@ -152,9 +152,7 @@ type replayEnd struct {
 
 func (end *replayEnd) queue(d *dispatcher, c *client) {
 	e := (&replay{end: end}).mark()
-	for _, s := range end.snapshots {
-		e.Size += len(s.asked) + len(s.filter) + entryOverhead
-	}
+	e.Size += container.Sum(end.snapshots, func(s snapshot) int { return len(s.asked) + len(s.filter) + entryOverhead })
 	c.outbox.push(&e)
 	d.wakeLater(c)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/replica/leaf"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/merkle"
 )
 
@@ -131,10 +132,7 @@ func (s *Store) seal() {
 		return
 	}
 	s.open = nil
-	var waiting int64
-	for _, u := range s.unsaved {
-		waiting += u.size
-	}
+	waiting := container.Sum(s.unsaved, func(u *segment) int64 { return u.size })
 	if !g.empty() && (waiting < maxUnsaved || g.file != "") {
 		s.unsaved, s.sealed = append(s.unsaved, g), s.sealed+g.size
 		s.work.Raise()

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Range is a range of indexes.
@@ -35,13 +37,10 @@ func (s *Store) Ranges() []Range {
 }
 
 // Bytes returns the size of the segment that contains the index, and of all later ones.
-func (s *Store) Bytes(from uint64) (bytes int64) {
+func (s *Store) Bytes(from uint64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, g := range s.segments[s.search(from):] {
-		bytes += g.size
-	}
-	return bytes
+	return container.Sum(s.segments[s.search(from):], func(g *segment) int64 { return g.size })
 }
 
 // Outgrows reports whether the segment that contains the index and all later segments take more than a quarter of Config.Size.

@@ -1,8 +1,6 @@
 package listener
 
-import (
-	"go.uber.org/zap"
-)
+import "go.uber.org/zap"
 
 // ownFiles is how many file descriptors are reserved for the data directory and for connections to the admin listener.
 const ownFiles = 256

@@ -97,17 +97,11 @@ func (v *levels) askAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	var tooNew atomic.Int32
-	var all sync.WaitGroup
-	for peer := range v.node.peers {
-		if peer != v.node.cfg.Self {
-			all.Go(func() {
-				if v.ask(ctx, peer) {
-					tooNew.Add(1)
-				}
-			})
+	pace.Parallel(v.node.peers, func(peer int, _ *mailbox) {
+		if peer != v.node.cfg.Self && v.ask(ctx, peer) {
+			tooNew.Add(1)
 		}
-	}
-	all.Wait()
+	})
 	if int(tooNew.Load()) > v.node.ballots.Faults {
 		return level.ErrUnsupported
 	}
@@ -149,21 +143,17 @@ func (v *levels) proposeRise(ctx context.Context, next uint64) {
 	}
 	now := v.node.applied.Time.Load()
 	promises := make([]*event.LevelPromise, len(v.node.peers))
-	var all sync.WaitGroup
 	without := v.status().Without
-	for member := range promises {
+	pace.Parallel(v.node.peers, func(member int, _ *mailbox) {
 		if slices.Contains(without, v.node.list.Members[member].Number) {
-			continue // its promise is not needed, and an expired one would make the whole command invalid
+			return // its promise is not needed, and an expired one would make the whole command invalid
 		}
-		all.Go(func() {
-			if w, err := v.requestPromise(ctx, member, next, now); err != nil {
-				v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.memberField(member), zap.Error(err))
-			} else {
-				promises[member] = w
-			}
-		})
-	}
-	all.Wait()
+		if w, err := v.requestPromise(ctx, member, next, now); err != nil {
+			v.node.cfg.Logger.Debug("member does not confirm the next machine level", v.node.memberField(member), zap.Error(err))
+		} else {
+			promises[member] = w
+		}
+	})
 	var lacks []int
 	if rise := newRise(next, promises); rise != nil {
 		_ = v.node.pool.TrySubmit(fair.Key{}, rise, replica.Token{}) // fails if the pool is full; run tries again

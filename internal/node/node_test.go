@@ -252,7 +252,11 @@ func TestFirstIncarnation(t *testing.T) {
 		c.start(0)
 		c.submit(0, 0, 0)
 		c.awaitAgreement(1, 0)
-		if got := c.members[0].node.Pool().Incarnation(); got != 1 {
+		var got uint64
+		if err := c.members[0].node.Do(func(m *replica.Machine) { got = m.Incarnation(0) }); err != nil {
+			t.Fatal(err)
+		}
+		if got != 1 {
 			t.Errorf("incarnation %d, want 1", got)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A checkpoint is due at a round with a consensus snapshot if the last checkpoint is old enough, or if enough has been logged since. The
@@ -120,9 +121,7 @@ func (l *loop) rotate(r *driver.Ready) (uint64, error) {
 const baseShare = 8
 
 // heavyBase returns the bytes of payload in the latest snapshot, rounded down to whole MiB.
-func heavyBase(r *driver.Ready) (bytes int) {
-	for _, e := range r.Snapshots[len(r.Snapshots)-1].Events {
-		bytes += len(e.Payload)
-	}
+func heavyBase(r *driver.Ready) int {
+	bytes := container.Sum(r.Snapshots[len(r.Snapshots)-1].Events, func(e *event.Event) int { return len(e.Payload) })
 	return bytes >> 20 << 20
 }

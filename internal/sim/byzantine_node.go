@@ -133,10 +133,7 @@ func everyone(int) bool { return true }
 
 // splitMembers divides the members into two random groups, true and false. If possible, each group has a member other than the liar.
 func (l *liar) splitMembers() []bool {
-	sides := make([]bool, len(l.w.members))
-	for i := range sides {
-		sides[i] = l.w.chance(0.5)
-	}
+	sides := container.Map(l.w.members, func(member) bool { return l.w.chance(0.5) })
 	n := len(sides)
 	if n > 2 {
 		first := (l.index + 1 + l.w.rng.IntN(n-1)) % n

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
-	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // expected tracks which events a log must contain when it is opened: all that were appended since the start, without a gap, at least up to
@@ -18,11 +17,7 @@ type expected struct {
 	doubtful bool       // a sync has failed, so later syncs prove nothing
 }
 
-// begin records that events are about to be appended. If that succeeds, done must be called.
-func (l *expected) begin(events []*event.Event) {
-	l.begun = container.Map(events, (*event.Event).ID)
-}
-
+// done records that the events in begun have been appended.
 func (l *expected) done(synced bool) {
 	l.written = append(l.written, l.begun...)
 	l.begun = l.begun[:0]

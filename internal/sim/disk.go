@@ -111,7 +111,7 @@ func (d *disk) append(events []*event.Event, urgent bool) error {
 }
 
 func (d *disk) write(events []*event.Event) error {
-	d.begin(events)
+	d.begun = container.Map(events, (*event.Event).ID)
 	records := container.Map(events, func(e *event.Event) store.Record { return e })
 	if d.bug == WritesLate {
 		records, d.late = d.late, records

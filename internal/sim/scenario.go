@@ -66,10 +66,8 @@ func Kinds() []string { return container.Map(kinds(), func(k kind) string { retu
 
 // Named returns the scenario of a seed and a kind. It fails if there is no kind with the given name.
 func Named(name string, seed uint64) (Scenario, error) {
-	for _, k := range kinds() {
-		if k.name == name {
-			return k.scenario(seed, rand.New(rand.NewPCG(seed, 2))), nil
-		}
+	if i := slices.Index(Kinds(), name); i >= 0 {
+		return kinds()[i].scenario(seed, rand.New(rand.NewPCG(seed, 2))), nil
 	}
 	return Scenario{}, fmt.Errorf("no kind of scenario is called %q", name)
 }

@@ -21,10 +21,8 @@ func (w *World) Watch(f Watch) { w.watch = f }
 
 // Events returns the events that a member has inserted, in order, or nil if the member is faulty.
 func (w *World) Events(member int) []*event.Event {
-	for _, l := range w.check.logs {
-		if l.host.index == member {
-			return l.events
-		}
+	if l := container.Find(w.check.logs, func(l *nodeRecord) bool { return l.host.index == member }); l != nil {
+		return l.events
 	}
 	return nil
 }

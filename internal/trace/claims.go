@@ -3,8 +3,9 @@ package trace
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 const (
@@ -51,11 +52,7 @@ func (t *Tracer) Run(ctx context.Context) error {
 func (t *Tracer) send(ctx context.Context, claims []claim) {
 	ctx, cancel := context.WithTimeout(ctx, claimWithin)
 	defer cancel()
-	var sending sync.WaitGroup
-	for _, c := range claims {
-		sending.Go(func() { t.claim.Each(ctx, t.peers(), func(int) *claim { return &c }) })
-	}
-	sending.Wait()
+	pace.Parallel(claims, func(_ int, c claim) { t.claim.Each(ctx, t.peers(), func(int) *claim { return &c }) })
 }
 
 // expire drops old recordings and timelines. It returns the claims to send, and whether nothing is left that could expire.

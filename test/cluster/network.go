@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -63,9 +64,7 @@ func newNetwork(t testing.TB, n int, seed uint64) *Network {
 		}
 		w.links = append(w.links, links)
 	}
-	for _, port := range kit.FreePorts(t, n, "udp") {
-		w.private = append(w.private, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
-	}
+	w.private = container.Map(kit.FreePorts(t, n, "udp"), func(port int) *net.UDPAddr { return &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port} })
 	for to := range w.public {
 		w.group.Go(func() { w.carry(to) })
 	}
@@ -81,10 +80,8 @@ func (w *Network) close() {
 
 // ports returns the ports of the public and of the private addresses.
 func (w *Network) ports() (public, private []int) {
-	for i, c := range w.public {
-		public = append(public, c.LocalAddr().(*net.UDPAddr).Port)
-		private = append(private, w.private[i].Port)
-	}
+	public = container.Map(w.public, func(c *net.UDPConn) int { return c.LocalAddr().(*net.UDPAddr).Port })
+	private = container.Map(w.private, func(a *net.UDPAddr) int { return a.Port })
 	return public, private
 }
 

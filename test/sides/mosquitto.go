@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/kit"
 )
 
@@ -59,13 +60,10 @@ func (s *MosquittoServer) Put(topic string, payloads ...string) {
 }
 
 // Subscribes returns how often bridges have subscribed to a filter.
-func (s *MosquittoServer) Subscribes(filter string) (n int) {
+func (s *MosquittoServer) Subscribes(filter string) int {
 	log, err := os.ReadFile(s.log)
 	kit.Must(s.t, err)
-	for line := range strings.Lines(string(log)) {
-		if strings.HasSuffix(line, " "+filter+"\n") && !strings.Contains(line, ": test ") {
-			n++
-		}
-	}
-	return n
+	return container.Count(strings.SplitAfter(string(log), "\n"), func(line string) bool {
+		return strings.HasSuffix(line, " "+filter+"\n") && !strings.Contains(line, ": test ")
+	})
 }

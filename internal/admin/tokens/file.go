@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/tomlfile"
 )
@@ -82,12 +83,9 @@ func write(path string, entries map[string]entry) error {
 }
 
 // List returns the names and roles of the tokens in a file, sorted by name.
-func List(path string) (all []Caller, err error) {
+func List(path string) ([]Caller, error) {
 	entries, err := read(path)
-	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		all = append(all, Caller{name, entries[name].Role})
-	}
-	return all, err
+	return container.Map(slices.Sorted(maps.Keys(entries)), func(name string) Caller { return Caller{name, entries[name].Role} }), err
 }
 
 // Add generates a token, adds its hash to a file, and returns the token.

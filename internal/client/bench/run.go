@@ -15,6 +15,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -185,18 +186,12 @@ func (r *run) drain(ctx context.Context) {
 	r.watch(ctx, math.MaxInt64, func() bool { return r.active.Load() == 0 && r.received() >= r.expected() })
 }
 
-func (r *run) received() (n uint64) {
-	for _, s := range r.subscribers {
-		n += s.received.Load()
-	}
-	return n
+func (r *run) received() uint64 {
+	return container.Sum(r.subscribers, func(s *subscriber) uint64 { return s.received.Load() })
 }
 
-func (r *run) expected() (n uint64) {
-	for _, p := range r.publishers {
-		n += p.sent.Load() * uint64(r.workload.copies())
-	}
-	return n
+func (r *run) expected() uint64 {
+	return container.Sum(r.publishers, func(p *publisher) uint64 { return p.sent.Load() }) * uint64(r.workload.copies())
 }
 
 // watch returns true when d has passed or done() returns true, and false if the run fails first. It fails the run if no message arrives for

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 const (
@@ -152,11 +153,7 @@ func (d *Driver) Dropped() uint64 { return d.dropped }
 
 // isLongAnswer reports whether a message with these events is so large that it may be one part of a longer answer.
 func (d *Driver) isLongAnswer(events []*event.Event) bool {
-	size := 0
-	for _, e := range events {
-		size += sizeOf(e)
-	}
-	return len(events) >= longAnswerEvents || size >= d.limits.MessageBytes/2
+	return len(events) >= longAnswerEvents || container.Sum(events, sizeOf) >= d.limits.MessageBytes/2
 }
 
 func byIndex(a, b *vertex) int { return cmp.Compare(a.index, b.index) }

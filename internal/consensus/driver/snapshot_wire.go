@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // snapshotVersion is the first byte of a snapshot's encoding.
@@ -52,12 +53,9 @@ func (s *Snapshot) Append(dst []byte) []byte {
 }
 
 // estimateSize estimates the size of the encoded events in bytes, so that dst is allocated once.
-func (s *Snapshot) estimateSize() (bytes int) {
+func (s *Snapshot) estimateSize() int {
 	const overhead = 512 // bytes besides the payload, for an event with four parents, rounded up
-	for _, e := range s.AllEvents() {
-		bytes += len(e.Payload) + overhead
-	}
-	return bytes
+	return container.Sum(s.AllEvents(), func(e *event.Event) int { return len(e.Payload) + overhead })
 }
 
 // appendAnchored appends the fields before Events. They are covered by the hash that members sign ([Snapshot.Anchor]).

@@ -103,13 +103,6 @@ func (in *Intake) Offer(ev *event.Event) (inserted []*event.Event, decided []con
 func (in *Intake) Has(id event.ID) bool { return in.known[id] }
 
 func (in *Intake) ready(ev *event.Event) bool {
-	if ev.BirthRound > in.view.Pending() {
-		return false
-	}
-	for _, p := range ev.Parents {
-		if !in.known[p.ID] && p.BirthRound >= in.view.Ancient() {
-			return false
-		}
-	}
-	return true
+	missing := func(p event.Parent) bool { return !in.known[p.ID] && p.BirthRound >= in.view.Ancient() }
+	return ev.BirthRound <= in.view.Pending() && !slices.ContainsFunc(ev.Parents, missing)
 }

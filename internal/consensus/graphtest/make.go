@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // StartTime is the time of the first step, in ns.
@@ -17,9 +18,7 @@ func (w *world) create(n *node) *event.Event {
 		ev.Seq = sp.Seq + 1
 		ev.Parents = append(ev.Parents, sp.AsParent())
 	}
-	for _, p := range w.otherParents(n) {
-		ev.Parents = append(ev.Parents, p.AsParent())
-	}
+	ev.Parents = append(ev.Parents, container.Map(w.otherParents(n), (*event.Event).AsParent)...)
 	ev.BirthRound = max(ev.BirthRound, LeastBirthRound(ev))
 	ev.Time = w.stamp(n)
 	ev.Payload = w.payload()

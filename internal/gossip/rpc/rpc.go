@@ -15,6 +15,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Timeout is how long a node waits for an answer.
@@ -124,11 +126,7 @@ func (q *Question[Q, A]) All(ctx context.Context, args *Q) (answers []Answer[A],
 // nil.
 func (q *Question[Q, A]) Each(ctx context.Context, members []int, args func(member int) *Q) (answers []Answer[A], silent []Silent) {
 	values, errs := make([]A, len(members)), make([]error, len(members))
-	var asking sync.WaitGroup
-	for i, member := range members {
-		asking.Go(func() { values[i], errs[i] = q.One(ctx, member, args(member)) })
-	}
-	asking.Wait()
+	pace.Parallel(members, func(i, member int) { values[i], errs[i] = q.One(ctx, member, args(member)) })
 	silent = []Silent{}
 	for i, member := range members {
 		if errs[i] != nil {

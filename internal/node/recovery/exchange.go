@@ -5,14 +5,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync"
 
 	"go.uber.org/zap"
 
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // maxLinks bounds the links in an answer, in bytes. A link is the signed proof of how one epoch (hashgraph) ended and the next began.
@@ -22,13 +23,11 @@ const maxLinks = 16 << 20
 func (c *Coordinator) askAll(ctx context.Context, s *event.RecoveryReport) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	var all sync.WaitGroup
-	for peer := range c.cfg.List.Members {
+	pace.Parallel(c.cfg.List.Members, func(peer int, _ membership.Member) {
 		if peer != c.cfg.Self {
-			all.Go(func() { c.ask(ctx, peer, s) })
+			c.ask(ctx, peer, s)
 		}
-	}
-	all.Wait()
+	})
 }
 
 // ask exchanges recovery reports with one peer. A peer in a later epoch answers with the links to that epoch.

@@ -268,9 +268,6 @@ func (p *Pool) Oldest() (number uint64, ok bool) {
 	return p.first, p.waiting.Len()+p.flying.Len() > 0
 }
 
-// Incarnation returns the number that identifies this start of the node, or 0 before its first event is made.
-func (p *Pool) Incarnation() uint64 { return p.incarnation.Load() }
-
 // Latency returns how long transactions took from their submission until they were applied.
 func (p *Pool) Latency() histogram.Histogram { return p.latency.Read() }
 

@@ -29,6 +29,14 @@ func Count[T any](items []T, f func(T) bool) (count int) {
 	return count
 }
 
+// Sum adds up the results of f for all items.
+func Sum[T any, N int | int64 | uint64](items []T, f func(T) N) (sum N) {
+	for _, item := range items {
+		sum += f(item)
+	}
+	return sum
+}
+
 // Indexes returns the numbers from 0 to n-1 that satisfy f, ascending, or nil if there are none.
 func Indexes(n int, f func(int) bool) (found []int) {
 	for i := range n {

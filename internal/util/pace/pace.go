@@ -7,6 +7,7 @@ package pace
 import (
 	"context"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -148,4 +149,13 @@ func Receive[T any](ctx context.Context, c <-chan T, ended error) (value T, err 
 	case <-ctx.Done():
 		return value, ended
 	}
+}
+
+// Parallel calls f for all items at once, each in its own goroutine, and waits until all calls have returned.
+func Parallel[T any](items []T, f func(i int, item T)) {
+	var calls sync.WaitGroup
+	for i, item := range items {
+		calls.Go(func() { f(i, item) })
+	}
+	calls.Wait()
 }

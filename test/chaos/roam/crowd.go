@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/pace"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -109,14 +110,10 @@ func (w *World) AskRetained(nodes []int, load Load, h *verdict.History) error {
 	defer cancel()
 	h.Retained = make([]map[string]verdict.Message, len(nodes))
 	errs := make([]error, len(nodes))
-	var asking sync.WaitGroup
-	for i, node := range nodes {
-		asking.Go(func() {
-			if h.Retained[i], errs[i] = w.retained(ctx, node, load, len(topics)); errs[i] != nil {
-				errs[i] = fmt.Errorf("node %d: %w", node, errs[i])
-			}
-		})
-	}
-	asking.Wait()
+	pace.Parallel(nodes, func(i, node int) {
+		if h.Retained[i], errs[i] = w.retained(ctx, node, load, len(topics)); errs[i] != nil {
+			errs[i] = fmt.Errorf("node %d: %w", node, errs[i])
+		}
+	})
 	return errors.Join(errs...)
 }

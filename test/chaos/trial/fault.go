@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
@@ -60,9 +61,7 @@ func draw(rng *rand.Rand, kinds []string, nodes []int, longest time.Duration) Fa
 	f := Fault{
 		Kind: kinds[rng.IntN(len(kinds))], way: cuts[rng.IntN(len(cuts))], Order: rng.Perm(len(nodes)), copy: rng.IntN(2) == 0,
 	}
-	for i, index := range f.Order {
-		f.Order[i] = nodes[index]
-	}
+	f.Order = container.Map(f.Order, func(i int) int { return nodes[i] })
 	switch {
 	case f.Kind == Hang && longest > longestInShortRun:
 		f.Lasts = longestDisk

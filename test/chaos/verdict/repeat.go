@@ -53,9 +53,6 @@ func (h *History) killed(conns []Conn, first, last int32) bool {
 
 // checkRetained checks that all nodes retain the same messages, and that each is the last one of its topic.
 func (h *History) checkRetained(r *Report, firsts []first) {
-	if h.Retained == nil {
-		return
-	}
 	for i, kept := range h.Retained {
 		for _, topic := range topics(kept, h.Retained[0]) {
 			want, expected := h.Retained[0][topic]
@@ -64,7 +61,7 @@ func (h *History) checkRetained(r *Report, firsts []first) {
 			}
 		}
 	}
-	if len(firsts) > 0 {
+	if h.Retained != nil && len(firsts) > 0 {
 		h.checkKept(r, &firsts[0])
 	}
 }
