@@ -219,6 +219,9 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 		}
 		// A persistent session may have subscribed before the filter was translated or became a watch. Remove that subscription too.
 		if ordered := q.classify(i, p.Filters[i]); c.persistent && (filter != sent || !ordered) {
+			if sent, err = c.rewrittenFilter(sent); err != nil {
+				return err
+			}
 			q.ordered, q.addedFor = append(q.ordered, len(p.Filters)), append(q.addedFor, i)
 			p.Filters, q.codes = append(p.Filters, sent), append(q.codes, mqtt.Success)
 		}

@@ -49,3 +49,58 @@ func TestUnsubscribeFromAFilterThatHasGainedAMeaning(t *testing.T) {
 		}
 	}
 }
+
+func TestUnsubscribeFromAnEarlierFilterThatAHookHasRewritten(t *testing.T) {
+	for _, filter := range []string{"$exclusive/mine", "$queue/a/mine", "$foxmq/presence/mine/#"} {
+		t.Run(filter, func(t *testing.T) {
+			var at atomic.Uint64
+			config := broker.Config{EMQXTopics: true, Level: at.Load, MaxSessionExpiry: time.Hour}
+			config.Hooks.Subscribe = func(_ context.Context, _ *broker.ClientInfo, s *mqtt.Subscription) error {
+				s.Filter = strings.NewReplacer("plain/", "", "mine", "tenant").Replace(s.Filter)
+				return nil
+			}
+			play(t, config, func(k *kit) {
+				_ = k.stream.Do(k.broker.Restored)
+				p := k.join("c", mqtt.V5, resuming)
+				p.subscribe("plain/" + filter)
+				k.stream.rise(t)
+				at.Store(level.Shares)
+				p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{filter, filter}})
+				p.gets("UNSUBACK #2 00 11")
+			})
+		})
+	}
+}
+
+func TestLeaveAWorkQueueUnderEMQXTopics(t *testing.T) {
+	for _, filter := range []string{"$queue/a/t", "$queue/a"} {
+		config := broker.Config{EMQXTopics: true, Level: func() uint64 { return level.Shares }, MaxSessionExpiry: time.Hour}
+		play(t, config, func(k *kit) {
+			_ = k.stream.Do(k.broker.Restored)
+			k.stream.rise(t)
+			k.stream.elsewhere(0, &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60})
+			k.stream.elsewhere(1, &replica.Subscribe{
+				Connection: 1, Subscriptions: []replica.Subscription{{Filter: "$queue/a/t", QoS: 1}}, Queues: &replica.QueueTerms{Window: 1},
+			})
+			k.settle()
+			wantQueues := func(want int) {
+				_ = k.stream.Do(func(m *replica.Machine) {
+					if got := m.Shares("c"); len(got) != want {
+						t.Errorf("%s: member of %q, want %d queues", filter, got, want)
+					}
+				})
+			}
+			p := k.dial("c", mqtt.V5)
+			p.connect(resuming)
+			time.Sleep(5 * time.Second) // the other node never confirms the takeover
+			p.gets("CONNACK 00 session present")
+			wantQueues(1)
+			k.stream.stall()
+			p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{filter}})
+			p.gets()
+			k.stream.resume()
+			p.gets("UNSUBACK #2 00")
+			wantQueues(0)
+		})
+	}
+}
