@@ -170,3 +170,20 @@ func TestAClientAdmittedWithoutAQuorumLearnsWhyItIsRefused(t *testing.T) {
 		bound.gets("DISCONNECT 87", "closed")
 	})
 }
+
+func TestALoginThatWaitsForItsQuotaDoesNotBlockOtherClients(t *testing.T) {
+	config := broker.Config{Readers: 1, Access: func(net.Conn, string, string, netip.Addr) (bool, bool) { return false, true }}
+	play(t, config, func(k *kit) {
+		other, p := k.join("other", mqtt.V5), k.dial("p", mqtt.V5)
+		busy, finish := context.WithCancel(context.Background())
+		defer finish()
+		go func() { _ = k.stream.Do(func(*replica.Machine) { <-busy.Done() }) }()
+		k.settle()
+		p.connect(func(c *mqtt.Connect) { c.Username = "Jose\u0301" })
+		p.gets()
+		other.send(&mqtt.Pingreq{})
+		other.gets("PINGRESP")
+		finish()
+		p.gets("CONNACK 00")
+	})
+}

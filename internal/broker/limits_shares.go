@@ -129,6 +129,7 @@ func (h *handshake) spellingEvadesQuota() (evades bool) {
 	_, inFile := c.first.login.(*users.Login)
 	_, inCluster := c.first.login.(*replicated.Login)
 	if usual != c.user && (inFile || inCluster || h.trusted) { // for a source or a hook, two spellings may be two users
+		c.source.Pause()
 		_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 			evades = m.ViewAccount(replica.UserNamed(h.userSecrecy.show(usual, credential))).Quota != replica.AllAmounts(replica.NoQuota)
 		})
