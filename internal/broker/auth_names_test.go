@@ -179,7 +179,7 @@ func TestALoginThatWaitsForItsQuotaDoesNotBlockOtherClients(t *testing.T) {
 		defer finish()
 		go func() { _ = k.stream.Do(func(*replica.Machine) { <-busy.Done() }) }()
 		k.settle()
-		p.connect(func(c *mqtt.Connect) { c.Username = "Jose\u0301" })
+		p.connect(func(c *mqtt.Connect) { c.HasUsername, c.Username = true, "Jose\u0301" })
 		p.gets()
 		other.send(&mqtt.Pingreq{})
 		other.gets("PINGRESP")
