@@ -131,6 +131,7 @@ func (h *handshake) spellingEvadesQuota() (evades bool) {
 	if usual != c.user && (inFile || inCluster || h.trusted) { // for a source or a hook, two spellings may be two users
 		c.source.Pause()
 		defer c.source.TakeTurn() // the hook for the will may run only in a turn
+
 		_ = c.broker.config.State.Do(func(m *replica.Machine) { // fails only if the node has stopped
 			evades = m.ViewAccount(replica.UserNamed(h.userSecrecy.show(usual, credential))).Quota != replica.AllAmounts(replica.NoQuota)
 		})
