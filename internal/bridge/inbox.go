@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -151,7 +152,7 @@ func (in *inbox) command(m *connector.Incoming) *replica.Import {
 	if returns := slices.Contains(route, in.cfg.Cluster); m.Stored && !in.setCondition(cmd, m, returns) || !m.Stored && returns {
 		return nil
 	}
-	invalid := in.cfg.Stream.Check(to)
+	invalid := cmp.Or(m.Invalid, in.cfg.Stream.Check(to))
 	if strings.HasPrefix(to.Topic, "$") && (m.From >= 0 || !topic.Match(programReplies, to.Topic)) {
 		invalid = errors.New("the topic begins with $")
 	} else if len(route) == connector.MaxRoute {

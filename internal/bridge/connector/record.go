@@ -78,6 +78,8 @@ type Incoming struct {
 	Stored bool
 	// Cluster is the remote system's ID, if that is a FoxMQ cluster and has sent it.
 	Cluster string
+	// Invalid, if set, is why the message must be set aside. From is then -1.
+	Invalid error
 }
 
 // Mirror is an Inbox that can bring retained messages up to date after an outage.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -40,6 +41,11 @@ func (c *conn) arrive(ctx context.Context, p *mqtt.Publish) {
 		Expiry: p.Expiry, HasExpiry: p.HasExpiry, QoS: p.QoS, Retain: p.Retain,
 	}
 	in := connector.Incoming{Message: m, From: match(c.bridge.In, p.Topic), Name: p.Topic, Stored: c.replay.stored(p)}
+	for _, from := range c.bridge.In { // a broker may deliver without these prefixes, and what follows $queue/ differs between brokers
+		if in.From < 0 && (topic.IsQueue(from.Name) || strings.HasPrefix(from.Name, "$exclusive/")) {
+			in.Invalid = fmt.Errorf("no rule matches the topic; use $share/GROUP/FILTER instead of %.60q", from.Name)
+		}
+	}
 	c.queue.Put(ctx, delivery{in, p.PacketID, p.Dup}, len(p.Topic)+len(p.Payload)+len(p.Forward))
 }
 
@@ -84,7 +90,7 @@ func (c *conn) take(ctx context.Context, inbox connector.Inbox, mirrors bool, se
 	var messages []connector.Incoming
 	cluster := c.cluster()
 	for _, d := range batch {
-		if d.From >= 0 && (mirrors && d.Stored || !connector.Passed(d.Properties, c.bridge.Cluster)) && seen.admit(&d) {
+		if (d.From >= 0 || d.Invalid != nil) && (mirrors && d.Stored || !connector.Passed(d.Properties, c.bridge.Cluster)) && seen.admit(&d) {
 			d.Cluster = cluster
 			messages = append(messages, d.Incoming)
 		}
