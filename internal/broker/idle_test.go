@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/broker"
@@ -14,8 +16,8 @@ import (
 // A client that is connected and silent costs little: above all, no buffer to read into, and not its last message.
 func TestIdleClientsAreCheap(t *testing.T) {
 	const clients, most = 500, 11 << 10 // bytes, those of the test's own end of the connection included
-	if testing.Short() {
-		t.Skip("the race detector, with which the short tests are run, takes memory of its own")
+	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector makes stacks larger")
 	}
 	address, stop := listen(t, broker.Config{})
 	defer stop()
