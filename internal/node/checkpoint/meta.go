@@ -94,7 +94,7 @@ func DecodeMeta(b []byte) (*Meta, error) {
 	for d.Err == nil && len(d.Rest) > 0 && len(m.Votes) < VotesKept {
 		m.Votes = append(m.Votes, OwnVote{Round: number(), Digest: hash()})
 	}
-	if d.Err != nil || len(d.Rest) > 0 {
+	if d.Err != nil || len(d.Rest) > 0 || m.Append(nil)[0] != b[0] { // the version must be the one for this level and epoch
 		return nil, errMeta
 	}
 	return m, nil
