@@ -42,6 +42,8 @@ func (d *decoder) store(n *node, v reflect.Value) error {
 		return d.storeMap(n, v)
 	case kind == reflect.Slice && n.isArray():
 		return d.storeSlice(n.children, v)
+	case kind == reflect.Slice && n.kind == unstable.Table && v.Len() > 0: // field names ignore case, so [A.b] continues [[a]]
+		return d.store(n, v.Index(v.Len()-1))
 	case kind == reflect.Slice && n.kind == unstable.Table: // a table [a] is accepted as an array [[a]] with one element
 		return d.storeSlice([]*node{n}, v)
 	case n.kind == unstable.ArrayTable:
@@ -80,6 +82,10 @@ func (d *decoder) storeAny(n *node, v reflect.Value) error {
 		t = reflect.TypeFor[[]any]()
 	}
 	value := reflect.New(t).Elem()
+	if earlier := v.Elem(); n.kind == unstable.Table && (earlier.Kind() == reflect.Map || earlier.Kind() == reflect.Slice) {
+		value = reflect.New(earlier.Type()).Elem() // continue what the key has filled in another spelling
+		value.Set(earlier)
+	}
 	err := d.store(n, value)
 	v.Set(value)
 	return err

@@ -48,21 +48,39 @@ func FuzzDecodeAgreesWithTheLibrary(f *testing.F) {
 		"a = {}\n[a]", "a = {}\n[a.b]", "a = {}\na.b = 1", "a = { b = 1, b = 2 }", "a = [{ b = 1 }, { b = 2 }]", "a.b = 1\na = 2", "a = 1__0",
 		"[users]", "users = {}", "a = 1\n\n[b", "a = [\n1,\n", "'' = 1\n\"\" = 2",
 		"[users.a]\nrate = 1\n[Users.a]\nfull-name = 'A'",
+		"[[other]]\n[[Other.a]]", "other.a = 1\nOther.b = 2", "[[users.a.topic]]\nqos = [1]\n[[users.a.topic]]\n[users.a.Topic]\nqos = [2]",
 	} {
 		f.Add([]byte(text))
 	}
-	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, fresh := range []func() any{func() any { return &settings{} }, func() any { return &map[string]any{} }} {
-			got, want := fresh(), fresh()
-			err, wantErr := Decode("f", data, got), toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(want)
-			if errors.Is(err, errDepth) || bytes.Contains(data, []byte("nan")) {
-				t.Skip()
-			}
-			if (err == nil) != (wantErr == nil) || err == nil && !reflect.DeepEqual(got, want) {
-				t.Errorf("%q: %+v, %v; want %+v, %v", data, got, err, want, wantErr)
+	f.Fuzz(agreesWithTheLibrary)
+}
+
+func agreesWithTheLibrary(t *testing.T, data []byte) {
+	for _, fresh := range []func() any{func() any { return &settings{} }, func() any { return &map[string]any{} }} {
+		got, want := fresh(), fresh()
+		err, wantErr := Decode("f", data, got), toml.NewDecoder(bytes.NewReader(data)).DisallowUnknownFields().Decode(want)
+		if errors.Is(err, errDepth) || bytes.Contains(data, []byte("nan")) {
+			t.Skip()
+		}
+		if (err == nil) != (wantErr == nil) || err == nil && !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: %+v, %v; want %+v, %v", data, got, err, want, wantErr)
+		}
+	}
+}
+
+// Earlier releases read their files with the library, which ignores the capitals of a field's name.
+func TestAKeyInTwoSpellings(t *testing.T) {
+	forms := []string{
+		"K=1", "K=[]", "K=[1]", "K=[{qos=[1]}]", "K={qos=[2]}", "K={}", "K.qos=[3]",
+		"[K]", "[K]\nqos=[4]", "[[K]]", "[[K]]\nqos=[5]", "[K.b]", "[[K.b]]",
+	}
+	for key, again := range map[string]string{"other": "Other", "users.a.topic": "users.a.Topic"} {
+		for _, first := range forms {
+			for _, second := range forms {
+				agreesWithTheLibrary(t, []byte(strings.ReplaceAll(first, "K", key)+"\n"+strings.ReplaceAll(second, "K", again)))
 			}
 		}
-	})
+	}
 }
 
 func TestErrorsOfValuesAndTables(t *testing.T) {
