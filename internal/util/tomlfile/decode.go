@@ -77,12 +77,10 @@ func (d *decoder) storeSingle(n *node, v reflect.Value) error {
 }
 
 func (d *decoder) storeAny(n *node, v reflect.Value) error {
-	t := reflect.TypeFor[map[string]any]()
-	if n.isArray() {
-		t = reflect.TypeFor[[]any]()
-	}
-	value := reflect.New(t).Elem()
-	if earlier := v.Elem(); n.kind == unstable.Table && (earlier.Kind() == reflect.Map || earlier.Kind() == reflect.Slice) {
+	value := reflect.ValueOf(new(map[string]any)).Elem()
+	if earlier := v.Elem(); n.isArray() {
+		value = reflect.ValueOf(new([]any)).Elem()
+	} else if n.kind == unstable.Table && (earlier.Kind() == reflect.Map || earlier.Kind() == reflect.Slice) {
 		value = reflect.New(earlier.Type()).Elem() // continue what the key has filled in another spelling
 		value.Set(earlier)
 	}
@@ -120,22 +118,25 @@ func (d *decoder) storeMap(table *node, v reflect.Value) error {
 	return nil
 }
 
+// storeStruct refuses a key's second spelling where it would replace a field with the tag spelling, or continue the wrong element.
 func (d *decoder) storeStruct(table *node, v reflect.Value) error {
-	fields, seen := d.fieldsOf(v.Type()), map[string]bool{}
+	fields, seen := d.fieldsOf(v.Type()), map[string]int{} // the line of each key, or of its last element
 	for _, n := range table.children {
 		index, known := fields[strings.ToLower(n.name)]
 		if !known {
 			d.noteUnknown(n)
 			continue
 		}
-		field := v.FieldByIndex(index)
+		field, last := v.FieldByIndex(index), seen[strings.ToLower(n.name)]
 		if field.Kind() == reflect.Map && n.kind == unstable.Table && len(n.children) == 0 {
 			continue // a table without keys leaves the map nil
 		}
-		if (seen[strings.ToLower(n.name)] || !field.IsZero()) && v.Type().FieldByIndex(index).Tag.Get("spelling") == "one" {
-			return d.fail(n, fmt.Errorf("%s is also written with other capitals; write it in one way", n.name)) // it would replace the first
+		if last > n.line || (last > 0 || !field.IsZero()) && v.Type().FieldByIndex(index).Tag.Get("spelling") == "one" {
+			return d.fail(n, fmt.Errorf("%s is also written with other capitals; write it in one way", n.name))
 		}
-		seen[strings.ToLower(n.name)] = true
+		if seen[strings.ToLower(n.name)] = n.line; n.kind == unstable.ArrayTable {
+			seen[strings.ToLower(n.name)] = n.children[len(n.children)-1].line
+		}
 		if err := d.store(n, field); err != nil {
 			return err
 		}

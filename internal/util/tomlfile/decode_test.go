@@ -52,7 +52,12 @@ func FuzzDecodeAgreesWithTheLibrary(f *testing.F) {
 	} {
 		f.Add([]byte(text))
 	}
-	f.Fuzz(agreesWithTheLibrary)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if err := Decode("f", data, &settings{}); err != nil && strings.Contains(err.Error(), "also written with other capitals") {
+			t.Skip("unlike the library, Decode refuses a second spelling between two elements")
+		}
+		agreesWithTheLibrary(t, data)
+	})
 }
 
 func agreesWithTheLibrary(t *testing.T, data []byte) {
@@ -89,6 +94,7 @@ func TestErrorsOfValuesAndTables(t *testing.T) {
 		"[[users.a.topic]]\nqos = [\n1,\n'two']":     `f:4: "users.a.topic.qos" cannot be of the type string`,
 		"[users]\na = { rate = 300 }":                "f:2: integer value 300 cannot be stored in int8",
 		"[users]\na = { nick = 1 }\nb.c.d = 2":       "f:2: unknown key \"users.a.nick\"\nf:3: unknown key \"users.b.c.d\"",
+		"[[other]]\n[Other.a]\n[[other]]":            "f:2: Other is also written with other capitals",
 		"title = {}":                                 `f:1: "title" cannot be of the type table`,
 		"\n[[auth]]":                                 "f:2: cannot store an array table in a struct",
 		"\n" + strings.Repeat("a.", 1000) + "a = 1":  "f:2: " + errDepth.Error(),
