@@ -19,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/test/chaos/roam"
 	"github.com/foxmq/foxmq/test/chaos/verdict"
 	"github.com/foxmq/foxmq/test/kit"
@@ -38,6 +39,7 @@ type clients struct {
 
 	// These need machine level 6.
 	workers roam.Crowd // of a queue; each stays on its node, so the cluster itself must move their work
+	homes   []*host    // the members when the workers were last spread over them
 	direct  roam.Crowd // a publisher and its recipient, by $to
 	reader  *record    // of the history; it goes from node to node
 	bridged *record    // what the bridge has sent to the webhook
@@ -120,10 +122,28 @@ func (c *clients) config(name string) roam.Config {
 const workers = 4
 
 func (c *clients) addWorkers() {
+	c.homes = slices.Clone(c.life.present())
 	for i := range workers {
 		config := c.config(fmt.Sprint("worker", i))
 		config.Home, config.Stay = i, true
 		c.workers.Members = append(c.workers.Members, roam.NewMember(config, "$queue/"+c.name))
+	}
+}
+
+// spreadWorkers gives the first members one worker each again. Workers keep their connections when the members change, so all may be on one node.
+func (c *clients) spreadWorkers() {
+	l := c.life
+	if slices.Equal(c.homes, l.present()) {
+		return
+	}
+	c.homes = slices.Clone(l.present())
+	c.workers.Stop()
+	before := container.Map(c.workers.Members, (*roam.Subscriber).Conns)
+	l.check(c.workers.Start(l.ctx))
+	for i, w := range c.workers.Members {
+		if !kit.Comes(kit.Patience, func() bool { return w.Conns() > before[i] }) {
+			l.fatalf("worker %d cannot connect to %s", i, c.homes[i])
+		}
 	}
 }
 

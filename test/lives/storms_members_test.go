@@ -282,3 +282,11 @@ func TestTheVerdictWaitsForAPausingReader(t *testing.T) {
 
 // In this life four members become one, which could publish a will at the instant of the switch, and lose the acknowledgement with its power.
 func TestABlackoutAtTheSwitchToOneMember(t *testing.T) { runLife(t, 53263, "") }
+
+// In this life the cluster shrinks to one member, which gets all workers. It grows again, and then that member is cut off.
+func TestOutageOfTheOnceOnlyMember(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
+	runLife(t, 191, "")
+}

@@ -258,6 +258,7 @@ func (f *fault) setClock() {
 
 // outage takes one member out for long. Meanwhile the others must serve everybody, and take over its share of the queue and the bridge.
 func (s *storm) outage() {
+	s.clients.spreadWorkers()
 	victim, c := s.present()[s.rng.IntN(workers)], s.clients
 	others := slices.DeleteFunc(slices.Clone(s.present()), func(h *host) bool { return h == victim })
 	noticed := 2*s.options.NodeTimeout + 5*time.Second // QUIC takes 5 s to give up a connection
