@@ -19,6 +19,7 @@ import (
 	"github.com/foxmq/foxmq/foxmqtest"
 	"github.com/foxmq/foxmq/internal/client"
 	"github.com/foxmq/foxmq/internal/mqtt"
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/test/kit"
 	"github.com/foxmq/foxmq/test/lone"
 )
@@ -297,8 +298,13 @@ func TestADurableSubscriptionGoesOn(t *testing.T) {
 	}
 	got.expect(t, "2").Ack()
 	got.expect(t, "3")
+	presence := make(inbox, 9)
+	watch := pub.mustSubscribe(t, topic.Presence("$foxmq/durable/ledger"), presence.handle)
+	presence.next(t)
 	s.Close()
 	<-s.Done()
+	presence.expect(t, "") // the connection's end is ordered, and with it the acknowledgement
+	watch.Close()
 	if !errors.Is(s.Err(), foxmq.ErrClosed) {
 		t.Errorf("after Close: %v", s.Err())
 	}

@@ -59,6 +59,11 @@ func TestAQueueAndTheHistoryGetOnlyWhatTookEffect(t *testing.T) {
 		worker.Expect(want)
 		reader.Expect(want)
 	}
+	kit.Await(t, "room in the queue", func() bool { // a message leaves it only when its delivery is ordered
+		queues, err := c.Server(0).Queues(kit.Context(t))
+		kit.Must(t, err)
+		return queues[0].Waiting+queues[0].InFlight == 0
+	})
 	p.Expect("PUBACK", refused) // the refusal has left neither a retained message nor the ID
 	worker.Expect(`PUBLISH job/3 "again"`)
 }

@@ -290,16 +290,21 @@ var lastingScripts = []script{
 		"a newer connection takes the session over", "3.1.3-2 3.1.4-3 4.4.0-1", "3.1.3-2 3.1.4-2 4.4.0-1",
 		recent(func(s *stage, v mqtt.Version) {
 			old := s.begins(lasting(v))
-			old.subscribe(mqtt.Subscription{Filter: "~", QoS: 1})
+			old.subscribe(mqtt.Subscription{Filter: "~", QoS: 2})
 			pub := s.publisher(v)
 			for i := range 5 {
 				pub.publish("~", fmt.Sprint(i), 1)
-				old.expect(fmt.Sprintf(`PUBLISH ~ "%d" q1`, i))
+				pub.publish("~", fmt.Sprint(i), 2)
+				old.expect(fmt.Sprintf(`PUBLISH ~ "%d" q1`, i), fmt.Sprintf(`PUBLISH ~ "%d" q2`, i))
 				p := s.returns(lasting(v))
 				old.refused("8e")
-				p.expect(fmt.Sprintf(`PUBLISH ~ "%d" q1 dup`, i))
-				p.send(&mqtt.Puback{PacketID: p.last.PacketID})
-				p.ping()
+				for range i { // no connection has sent PUBCOMP
+					p.gets("PUBREL")
+				}
+				p.expect(fmt.Sprintf(`PUBLISH ~ "%d" q1 dup`, i), fmt.Sprintf(`PUBLISH ~ "%d" q2 dup`, i))
+				// A takeover loses acknowledgements that are not ordered yet. PUBREL shows that these two are.
+				p.send(&mqtt.Puback{PacketID: p.seen[0].PacketID}, &mqtt.Pubrec{PacketID: p.last.PacketID})
+				p.getsPubrel(p.last.PacketID)
 				old = p
 			}
 		}),
