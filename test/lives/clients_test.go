@@ -137,6 +137,10 @@ func (c *clients) spreadWorkers() {
 		return
 	}
 	c.homes = slices.Clone(l.present())
+	promised := c.publishersOnly().Promised()
+	if !kit.Comes(kit.Patience, func() bool { return c.workers.Received(promised) }) { // reconnecting would free a job that is stuck
+		l.fatalf("jobs wait after the change of members")
+	}
 	c.workers.Stop()
 	before := container.Map(c.workers.Members, (*roam.Subscriber).Conns)
 	l.check(c.workers.Start(l.ctx))
@@ -145,6 +149,13 @@ func (c *clients) spreadWorkers() {
 			l.fatalf("worker %d cannot connect to %s", i, c.homes[i])
 		}
 	}
+}
+
+// publishersOnly returns the crowd's history without the wills, since those of open connections are not due.
+func (c *clients) publishersOnly() *verdict.History {
+	h := c.crowd.History()
+	h.Publishers = h.Publishers[:len(c.crowd.Publishers)]
+	return h
 }
 
 // record is what a receiver that is no roam.Subscriber has got.

@@ -266,9 +266,7 @@ func (s *storm) outage() {
 	kind := pick(s.rng, killFault, cutFault, fullFault, hangFault)
 	s.running.Go(func() { f.strike(kind) })
 	s.sleep(noticed)
-	h := c.crowd.History()
-	h.Publishers = h.Publishers[:len(c.crowd.Publishers)] // without the wills, since those of open connections are not due
-	promised := h.Promised()
+	promised := c.publishersOnly().Promised()
 	s.sleep(servedWithin - time.Millisecond)
 	stranded := kind.name == cutFault.name && s.options.QuorumTimeout == 0 // the victim then keeps its clients
 	if !c.worked(promised) || !stranded && !c.crowd.Received(promised) {
