@@ -25,9 +25,20 @@ import (
 const (
 	First  = 1 // the level of release 2afcfe3
 	Queues = 6 // the level of release 0058777: queues, direct messages, history, receipts, bridges, users of the cluster
-	Shares = 7 // shares and quotas, queues that refuse publishers, progress reports, refresh and resend for bridges
+	Shares = 7 // the level of release f535a69e: shares and quotas, conditions, claims, timers
+	Bounds = 8 // not released: bounds on what one member can make the others do
 
-	Highest = Shares // the highest level that this program supports
+	Highest = Bounds // the highest level that this program supports
+)
+
+// The features of level Bounds. A check of the level names the feature that it enables.
+const (
+	Budgets        = Bounds // the work that each member causes is limited
+	ShortSteps     = Bounds // a transaction advances the time by 1 ns
+	ShortResumes   = Bounds // resuming a session does not list its queue
+	OwnRecalls     = Bounds // a node sends only those messages of the history that it has read itself
+	CheckedEntries = Bounds // only users and erasures can be stored as entries
+	Authors        = Bounds // quotas, queues and bridges name the member that last changed them
 )
 
 // ErrUnsupported means that the cluster has risen to a machine level that this program does not support.
