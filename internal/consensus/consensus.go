@@ -71,7 +71,12 @@ type Round struct {
 // Ordered is an event with its consensus time.
 type Ordered struct {
 	Event *event.Event
-	Time  int64 // time of the first transaction, ns since 1970; transaction i has Time + i·1000
+	// Time is the chained time of the first transaction, in ns since 1970; transaction i has
+	// Time + i·1000. It increases strictly, so a flood of transactions pushes it ahead of all clocks.
+	Time int64
+	// Median is the event's time before chaining. It is never ahead of all correct members' clocks,
+	// but may be below the Median of an event of an earlier round.
+	Median int64
 }
 
 // Preview describes an event that has not been created yet. docs/internals/consensus.md, section Seeing, defines "see" and "strongly see".

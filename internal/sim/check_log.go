@@ -52,7 +52,9 @@ func (c *checker) extend(r *consensus.Round) {
 // agree reports whether two decided rounds are equal in everything on which nodes must agree.
 func agree(a, b consensus.Round) bool {
 	return a.Number == b.Number && a.Ancient == b.Ancient && slices.Equal(a.Judges, b.Judges) &&
-		slices.EqualFunc(a.Events, b.Events, func(x, y consensus.Ordered) bool { return x.Event.ID() == y.Event.ID() && x.Time == y.Time })
+		slices.EqualFunc(a.Events, b.Events, func(x, y consensus.Ordered) bool {
+			return x.Event.ID() == y.Event.ID() && x.Time == y.Time && x.Median == y.Median
+		})
 }
 
 func (c *checker) judges(r *consensus.Round) {

@@ -135,6 +135,8 @@ func sameRound(a, b consensus.Round) error {
 			return fmt.Errorf("order: %s and %s at %d", x.Event.ID(), y.Event.ID(), i)
 		} else if x.Time != y.Time {
 			return fmt.Errorf("consensus time of %s: %d and %d", x.Event.ID(), x.Time, y.Time)
+		} else if x.Median != y.Median {
+			return fmt.Errorf("median time of %s: %d and %d", x.Event.ID(), x.Median, y.Median)
 		}
 	}
 	return nil
