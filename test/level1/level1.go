@@ -1,5 +1,5 @@
 // Package level1 loads recorded results of the first release, commit 2afcfe3, whose behaviour defines level 1 of the state machine. Tests
-// check that the current code still gives the same results.
+// check that the current code still gives the same results. LoadOf does this for later releases.
 //
 // To make a recording again, remove its file and run its test with -record, with the code of that commit.
 package level1
@@ -16,10 +16,10 @@ import (
 	"testing"
 )
 
-// commit is the release that defines level 1.
-const commit = "2afcfe3"
+// first is the release that defines level 1.
+const first = "2afcfe3"
 
-var record = flag.Bool("record", false, "create missing level 1 recordings; works only with the code of commit "+commit)
+var record = flag.Bool("record", false, "create missing recordings; works only with the code of their release")
 
 // Recording reports whether the -record flag is set, which asks tests to create missing recordings.
 func Recording() bool { return *record }
@@ -28,8 +28,14 @@ func Recording() bool { return *record }
 // is nil for a recording that was made in another way.
 func Load[T any](t *testing.T, file string, make func() T) T {
 	t.Helper()
+	return LoadOf(t, first, file, make)
+}
+
+// LoadOf is Load for a recording of the release with the given commit.
+func LoadOf[T any](t *testing.T, commit, file string, make func() T) T {
+	t.Helper()
 	if _, err := os.Stat(file); *record && make != nil && os.IsNotExist(err) {
-		checkProgram(t)
+		checkProgram(t, commit)
 		write(t, file, make())
 	}
 	f, err := os.Open(file)
@@ -49,12 +55,12 @@ func Load[T any](t *testing.T, file string, make func() T) T {
 }
 
 // checkProgram fails the test unless all code except tests equals that of the commit.
-func checkProgram(t *testing.T) {
+func checkProgram(t *testing.T, commit string) {
 	t.Helper()
 	changed, err := exec.Command("git", "diff", "--stat", commit, "--", ":/go.*", ":/cmd", ":/internal",
 		":(exclude,top,glob)**/*_test.go", ":(exclude,top,glob)**/testdata/**").CombinedOutput()
 	if err != nil || len(changed) > 0 {
-		t.Fatalf("level 1 is recorded with the program of commit %s only: %v\n%s", commit, err, changed)
+		t.Fatalf("this is recorded with the program of commit %s only: %v\n%s", commit, err, changed)
 	}
 }
 

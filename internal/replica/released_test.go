@@ -1,0 +1,190 @@
+package replica_test
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"testing"
+
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/test/level1"
+)
+
+// releasedStream is the input of one machine. testdata/released/README.md says where it is from.
+type releasedStream struct {
+	Name    string
+	Members int
+	Limits  json.RawMessage // those that differ from replica.DefaultLimits
+	Steps   []releasedStep
+}
+
+// releasedStep is one call of the machine: a transaction, unless one of the last three fields is set.
+type releasedStep struct {
+	Pause int64 // ns since the previous transaction
+	Node  int
+	Bytes []byte
+
+	Raise    int    // the new level
+	Resettle int    // the number of members after a restore
+	List     []byte // the new list of members
+}
+
+// releasedResult is what a machine made of a stream. The chain is a hash over the digest of each
+// transaction's effects and over the hash of the state at each flush.
+type releasedResult struct {
+	Steps []byte // the first byte of the chain after each step, to find where a difference begins
+	Chain []byte // at the end
+	Hash  []byte // of the state at the end
+}
+
+const (
+	releasedFlush   = 8 // steps between two flushes
+	releasedReloads = 5 // about so many in a stream
+)
+
+// The machine does at levels 6 and 7 what their releases did, also when it is loaded from its
+// records on the way. A difference here would split a cluster in which both programs run.
+func TestReleasedLevels(t *testing.T) {
+	streams := level1.Load[[]releasedStream](t, "testdata/released/streams.json.gz", nil)
+
+	for highest, commit := range map[int]string{6: "0058777", 7: "f535a69e"} {
+		t.Run(commit, func(t *testing.T) {
+			file := "testdata/released/" + commit + ".json.gz"
+			want := level1.LoadOf(t, commit, file, func() (all []releasedResult) {
+				for _, s := range streams {
+					all = append(all, s.run(t, highest, false))
+				}
+				return all
+			})
+
+			for i, s := range streams {
+				for _, reload := range []bool{false, true} {
+					if what := s.difference(s.run(t, highest, reload), want[i]); what != "" {
+						t.Fatalf("stream %d (%s), reloading %t: %s", i, s.Name, reload, what)
+					}
+				}
+			}
+		})
+	}
+}
+
+// difference says where two results of the stream begin to differ. It is empty if they are equal.
+func (s releasedStream) difference(got, want releasedResult) string {
+	for i, step := range s.Steps {
+		if got.Steps[i] == want.Steps[i] {
+			continue
+		}
+		what := "the effects differ"
+		if s.flushesAfter(i) {
+			what = fmt.Sprintf("the effects differ, or what the last %d steps did to the state", releasedFlush)
+		}
+		return fmt.Sprintf("step %d, %.200q of member %d: %s", i, step.Bytes, step.Node, what)
+	}
+
+	if !bytes.Equal(got.Chain, want.Chain) || !bytes.Equal(got.Hash, want.Hash) {
+		return "the last effects or the last state differ"
+	}
+	return ""
+}
+
+func (s releasedStream) flushesAfter(step int) bool {
+	return (step+1)%releasedFlush == 0 || step == len(s.Steps)-1 || s.Steps[step].Resettle > 0
+}
+
+// run feeds the stream to a new machine that rises no higher than the given level.
+func (s releasedStream) run(t *testing.T, highest int, reload bool) (result releasedResult) {
+	r := releasedRun{t: t, highest: highest, members: s.Members, limits: replica.DefaultLimits, disk: records{}}
+	r.must(json.Unmarshal(s.Limits, &r.limits))
+	r.use(replica.New(r.members, r.limits))
+
+	reloadAt := 0
+	for i, step := range s.Steps {
+		r.do(step)
+		if s.flushesAfter(i) {
+			result.Hash = r.flush()
+			if reload && i >= reloadAt {
+				r.reload()
+				reloadAt = i + len(s.Steps)/releasedReloads
+			}
+		}
+		result.Steps = append(result.Steps, r.chain[0])
+	}
+
+	result.Chain = r.chain[:]
+	return result
+}
+
+// releasedRun is a machine with what its node would keep for it.
+type releasedRun struct {
+	t       *testing.T
+	highest int
+	members int
+	limits  replica.Limits
+	list    *membership.List
+	disk    records
+	machine *replica.Machine
+	now     int64
+	chain   [sha256.Size]byte
+}
+
+func (r *releasedRun) do(step releasedStep) {
+	switch {
+	case step.Raise > 0:
+		r.machine.Raise(min(step.Raise, r.highest))
+	case step.Resettle > 0:
+		r.members = step.Resettle
+		r.list = nil
+		r.machine.Resettle(r.members)
+	case step.List != nil:
+		list, _, err := membership.DecodeList(step.List)
+		r.must(err)
+		r.list = list
+		r.machine.SetMembers(list)
+	default:
+		var res replica.Result
+		r.now += step.Pause
+		r.machine.Enter(event.ID(r.chain))
+		r.machine.Apply(r.now, step.Node, step.Bytes, &res)
+		r.link(res.AppendDigest(nil))
+	}
+}
+
+func (r *releasedRun) flush() []byte {
+	r.machine.Flush(func(key, value []byte) {
+		if value == nil {
+			delete(r.disk, string(key))
+		} else {
+			r.disk[string(key)] = value
+		}
+	})
+
+	hash := r.machine.Hash()
+	r.link(hash[:])
+	return hash[:]
+}
+
+func (r *releasedRun) reload() {
+	loaded, err := replica.Load(r.members, r.limits, r.disk.sorted())
+	r.must(err)
+	r.use(loaded)
+}
+
+func (r *releasedRun) use(m *replica.Machine) {
+	r.machine = m
+	m.Trust(func(p *event.LevelPromise) bool { return p.Level <= uint64(r.highest) })
+	if r.list != nil {
+		m.SetMembers(r.list)
+	}
+}
+
+func (r *releasedRun) link(b []byte) { r.chain = sha256.Sum256(append(r.chain[:], b...)) }
+
+func (r *releasedRun) must(err error) {
+	if err != nil {
+		r.t.Helper()
+		r.t.Fatal(err)
+	}
+}
