@@ -392,7 +392,7 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 				if c.ways[name] == nil { // these fill several accounts, for which the reserve of a small pool is too coarse
 					scale = 16
 				}
-				w := newTown(t, level.Shares, func(l *replica.Limits) { c.limit(l, scale) })
+				w := newTown(t, level.Highest, func(l *replica.Limits) { c.limit(l, scale) })
 				w.rounds, w.unchecked = scale*w.rounds, scale > 1
 				sleeper := w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 1000})
 				sleeper.subscribe("bob/#")
@@ -422,7 +422,7 @@ func TestAGreedyUserLeavesRoomInEveryPool(t *testing.T) {
 }
 
 func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
-	w := newTown(t, level.Shares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	w := newTown(t, level.Highest, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
 	for _, user := range []string{"eve", "a", "b", "c", "d", "e", "f", "g", "h"} {
 		waysToWait["a queue"](w, user)
 	}
@@ -438,7 +438,7 @@ func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
 		t.Errorf("the queues leave a session no room: %v", w.drops)
 	}
 
-	w = newTown(t, level.Shares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	w = newTown(t, level.Highest, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
 	waysToWait["a queue"](w, "")
 	v := w.resident("")
 	v.subscribe("t")
@@ -449,7 +449,7 @@ func TestSessionsKeepRoomThatQueuesCannotTake(t *testing.T) {
 
 // Users who hold next to nothing can take more than greedy ones, but not all.
 func TestTheOperatorKeepsRoomThatUsersCannotTake(t *testing.T) {
-	w := newTown(t, level.Shares, func(l *replica.Limits) { l.WorkQueues, l.Retained, l.Sessions = 64, 64, 64 })
+	w := newTown(t, level.Highest, func(l *replica.Limits) { l.WorkQueues, l.Retained, l.Sessions = 64, 64, 64 })
 	for i := range 80 {
 		user := fmt.Sprint("user", i)
 		w.resident(user)
@@ -467,7 +467,7 @@ func TestTheOperatorKeepsRoomThatUsersCannotTake(t *testing.T) {
 }
 
 func TestAUserAtItsQuotaHandsOnWhatItsMembersLeave(t *testing.T) {
-	w := newTown(t, level.Shares, func(*replica.Limits) {})
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	first, second := w.guest("bob"), w.guest("bob")
 	first.subscribe("$share/g/t")
 	for range 3 {
@@ -481,7 +481,7 @@ func TestAUserAtItsQuotaHandsOnWhatItsMembersLeave(t *testing.T) {
 }
 
 func TestABridgeWaitsAtTheShareOfAQueueThatRefuses(t *testing.T) {
-	w := newTown(t, level.Shares, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
+	w := newTown(t, level.Highest, func(l *replica.Limits) { l.QueuedBytes = 128 << 10 })
 	waysToWait["a sleeping session"](w, "eve")
 	w.do(&replica.SetQueue{Name: strings.Repeat("q", 256), Filter: "t", AtLimit: replica.RefuseNew})
 	take, batches := w.bridge("in"), 0
@@ -501,7 +501,7 @@ func TestPacketIDsCountBeyondWhatAClientNeeds(t *testing.T) {
 	for page := range uint16(20) {
 		v.publishOnce(page<<8 + 1)
 	}
-	w.raise(level.Shares)
+	w.raise(level.Highest)
 	w.do(quotaOf("eve", replica.PoolWillBytes, 0))
 	if v.publishOnce(20<<8) || !v.publishOnce(2) {
 		t.Error("above its quota, the user can begin a page of ids, or cannot use one that it has")
@@ -518,7 +518,7 @@ func TestPacketIDsCountBeyondWhatAClientNeeds(t *testing.T) {
 }
 
 func TestARestoredStateKeepsHoldersAndQuotas(t *testing.T) {
-	w := newTown(t, level.Shares, func(*replica.Limits) {})
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	w.do(quotaOf("eve", replica.PoolRetained, 1))
 	to := w.resident("bob").leave()
 	eve := w.enter("eve", replica.Connect{Will: letter("$to/"+to.id, 1, false)})
@@ -534,7 +534,7 @@ func TestARestoredStateKeepsHoldersAndQuotas(t *testing.T) {
 }
 
 func TestAMessageIsChargedOnceToEachUser(t *testing.T) {
-	w := newTown(t, level.Shares, func(*replica.Limits) {})
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	var all []visitor
 	for i := range 60 {
 		all = append(all, w.resident(fmt.Sprint("user", i%20)))
@@ -554,7 +554,7 @@ func TestAMessageIsChargedOnceToEachUser(t *testing.T) {
 func TestABroadcastShrinksWhenItIsAcknowledged(t *testing.T) {
 	const users, messages = 500, 200
 	m := newBencher()
-	m.Raise(level.Shares)
+	m.Raise(level.Highest)
 	for c := uint64(1); c <= users; c++ {
 		m.do(&replica.Connect{Connection: c, ClientID: fmt.Sprint(c), User: fmt.Sprint(c), Expiry: 10})
 		m.do(&replica.Subscribe{Connection: c, Subscriptions: []replica.Subscription{{Filter: "t", QoS: 1}}})
@@ -575,7 +575,7 @@ func TestAStoredMessageDoesNotKeepItsConditionsInMemory(t *testing.T) {
 	const messages, length = 100, 60_000
 	for _, conditions := range []int{1, replica.MaxConditions} { // with many, the command comes in pieces
 		m := newBencher()
-		m.Raise(level.Shares)
+		m.Raise(level.Highest)
 		m.do(&replica.Connect{Connection: 1, ClientID: "c"})
 		in := &replica.Instructions{If: slices.Repeat([]replica.Condition{{Topic: strings.Repeat("x", length)}}, conditions)}
 		before := int64(heap())
@@ -601,7 +601,7 @@ func TestAStoredMessageDoesNotKeepItsConditionsInMemory(t *testing.T) {
 func TestAStoredMessageDoesNotKeepAFalseSenderInMemory(t *testing.T) {
 	const messages = 100
 	m := newBencher()
-	m.Raise(level.Shares)
+	m.Raise(level.Highest)
 	m.do(&replica.Connect{Connection: 1, ClientID: "c"})
 	name := strings.Repeat("x", replica.MaxUser)
 	before := int64(heap())
@@ -636,7 +636,7 @@ func TestASessionShrinksWhenItUnsubscribes(t *testing.T) {
 }
 
 func TestACertificateWithoutRoomDeletesTheEarlierOne(t *testing.T) {
-	w := newTown(t, level.Shares, func(l *replica.Limits) { l.RetainedBytes = 10_000 })
+	w := newTown(t, level.Highest, func(l *replica.Limits) { l.RetainedBytes = 10_000 })
 	w.do(&replica.Connect{Connection: 99, ClientID: "edge"})
 	for _, birth := range []struct{ size, retained int }{{10, 1}, {20, 1}, {20_000, 0}} {
 		w.do(&replica.Publish{Connection: 99, Message: *letter("spBv1.0/g/NBIRTH/e", birth.size, false), Instructions: &replica.Instructions{Certify: true}})
@@ -653,7 +653,7 @@ func TestALateBirthIsCertifiedUnlessItHasOtherInstructions(t *testing.T) {
 		{Certify: true, Timer: &replica.Timer{}}:     replica.Stale,
 		{Certify: true, If: []replica.Condition{{}}}: replica.Stale,
 	} {
-		w := newTown(t, level.Shares, func(*replica.Limits) {})
+		w := newTown(t, level.Highest, func(*replica.Limits) {})
 		w.do(&replica.Connect{Connection: 99, ClientID: "edge"})
 		w.apply(1, &replica.Connect{Connection: 99, ClientID: "edge"})
 		birth := w.do(&replica.Publish{Connection: 99, Message: replica.Message{Topic: "spBv1.0/g/NBIRTH/e", Payload: []byte("x")}, Instructions: in}).Outcome
@@ -665,7 +665,7 @@ func TestALateBirthIsCertifiedUnlessItHasOtherInstructions(t *testing.T) {
 }
 
 func TestDirectMessagesTakeNoRoomFromOthers(t *testing.T) {
-	w := newTown(t, level.Shares, func(l *replica.Limits) { l.Queue = 32 })
+	w := newTown(t, level.Highest, func(l *replica.Limits) { l.Queue = 32 })
 	bob := w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 1000})
 	bob.subscribe("t")
 	bob.leave()
@@ -696,7 +696,7 @@ func TestQuotasHoldAndWhatIsHeldCanBeReplaced(t *testing.T) {
 	}
 	for p := range replica.Pools {
 		t.Run(p.String(), func(t *testing.T) {
-			w := newTown(t, level.Shares, func(*replica.Limits) {})
+			w := newTown(t, level.Highest, func(*replica.Limits) {})
 			w.do(quotaOf("eve", p, 0))
 			if all(w) {
 				v := w.guest("eve")
@@ -733,7 +733,7 @@ func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
 	if w.do(quotaOf("eve", replica.PoolRetained, 1)).Outcome != replica.Invalid || w.enter("", replica.Connect{Bound: true}).admitted {
 		t.Error("a command of the next level has an effect")
 	}
-	w.raise(level.Shares)
+	w.raise(level.Highest)
 	w.reload()
 	if unknown := w.ViewAccount(replica.Holder{}).Held; unknown[replica.PoolRetained] != 64 || unknown[replica.PoolQueues] != 1 {
 		t.Fatalf("the unknown holder has %v", unknown)
@@ -757,7 +757,7 @@ func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
 }
 
 func TestReadersOfOneUserLeaveOthersRoomToCatchUp(t *testing.T) {
-	w := newTown(t, level.Shares, func(*replica.Limits) {})
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	w.every = 1000 // the state is large
 	near := func(v visitor) {
 		_, version := w.Reading(v.id)
@@ -783,7 +783,7 @@ func TestReadersOfOneUserLeaveOthersRoomToCatchUp(t *testing.T) {
 }
 
 func TestNobodyInheritsMoreThanItsQuota(t *testing.T) {
-	w := newTown(t, level.Shares, func(*replica.Limits) {})
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	w.do(quotaOf("bob", replica.PoolWaiting, 10))
 	eve := w.enter("eve", replica.Connect{ClientID: "bobs", Expiry: 1000})
 	eve.subscribe("eve")
@@ -794,7 +794,7 @@ func TestNobodyInheritsMoreThanItsQuota(t *testing.T) {
 }
 
 func TestAQueueThatRefusesIsTheOperators(t *testing.T) {
-	w := newTown(t, level.Shares, func(l *replica.Limits) { l.Queued = 64 })
+	w := newTown(t, level.Highest, func(l *replica.Limits) { l.Queued = 64 })
 	eve := w.guest("eve")
 	eve.subscribe("$queue/q/jobs")
 	eve.publish("jobs", 1)
@@ -810,7 +810,7 @@ func TestAQueueThatRefusesIsTheOperators(t *testing.T) {
 }
 
 func TestABoundClientIDStaysWithItsUser(t *testing.T) {
-	w := newTown(t, level.Shares, func(*replica.Limits) {})
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	login := replica.Connect{ClientID: "truck", Expiry: 1000, Bound: true, Will: letter("will", 1, false)}
 	bob := w.enter("bob", login)
 	bob.subscribe("t")
@@ -835,7 +835,7 @@ func TestABoundClientIDStaysWithItsUser(t *testing.T) {
 }
 
 func TestTheFullestAccountsComeFirst(t *testing.T) {
-	w := newTown(t, level.Shares, func(l *replica.Limits) { l.Sessions = 1000 })
+	w := newTown(t, level.Highest, func(l *replica.Limits) { l.Sessions = 1000 })
 	for i := range 20 {
 		for range i + 1 {
 			w.resident(fmt.Sprint("user", i))

@@ -37,7 +37,7 @@ func TestRefreshWaitsForItsLevel(t *testing.T) {
 }
 
 func TestRefreshWithoutRoom(t *testing.T) {
-	b := refreshed(t, level.Shares)
+	b := refreshed(t, level.Highest)
 	for n := 0; b.apply(0, b.value(0, fmt.Sprint(n), "x", replica.OneWay)).Outcome == replica.Applied; n++ {
 	}
 	b.expect(replica.Full, 0, b.value(0, "late", "x", replica.OneWay))
@@ -48,7 +48,7 @@ func TestRefreshWithoutRoom(t *testing.T) {
 // The oracle keeps both sides' values of one topic, and what has happened to them during the outage.
 func TestRefreshAgainstOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b := refreshed(t, level.Shares)
+		b := refreshed(t, level.Highest)
 		draw := func(label string, values ...string) string { return rapid.SampledFrom(values).Draw(t, label) }
 		way := rapid.SampledFrom([]replica.Refresh{replica.OneWay, replica.TwoWay}).Draw(t, "way")
 		ours, theirs := "x", "x"

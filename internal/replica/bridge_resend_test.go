@@ -44,7 +44,7 @@ func (o *resendOracle) resend(c *replica.Resend) replica.Outcome {
 // A message is either still set aside or published once, and a persistent session only gets one that came in.
 func TestResendAgreesWithItsOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		b, o := newBridged(t, level.Shares), &resendOracle{retained: map[string]bool{}}
+		b, o := newBridged(t, level.Highest), &resendOracle{retained: map[string]bool{}}
 		oneOf := func(texts ...string) string { return rapid.SampledFrom(texts).Draw(t, "") }
 		b.expect(replica.Applied, 1, &replica.Connect{Connection: 1, ClientID: "watcher", Expiry: 99})
 		b.expect(replica.Applied, 1, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "#"}, {Filter: "$foxmq/#"}}})

@@ -15,7 +15,7 @@ func BenchmarkRestartWithClaims(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
 				m := newBencher()
-				m.Raise(level.Shares)
+				m.Raise(level.Highest)
 				for n := range uint64(c.connections) {
 					m.do(&replica.Connect{Connection: n + 1, ClientID: fmt.Sprint(n)})
 					for i := range c.each {

@@ -129,7 +129,7 @@ func (w *claimModel) check(name string, res *replica.Result) {
 // Connections come and end in every way, while time passes in small steps. The twin checks the records and the accounts.
 func TestClaimsFollowTheirModel(t *testing.T) {
 	for seed := range uint64(6) {
-		w := &claimModel{reloaded: newReloaded(t, level.Shares, replica.DefaultLimits), lines: map[string][]*place{}}
+		w := &claimModel{reloaded: newReloaded(t, level.Highest, replica.DefaultLimits), lines: map[string][]*place{}}
 		w.every = 7
 		r := rand.New(rand.NewPCG(seed, 1))
 		conns := make([]replica.Conn, 6)
@@ -173,7 +173,7 @@ func TestClaimsFollowTheirModel(t *testing.T) {
 
 // twoInLine returns a machine in which "first" on node 1 holds the name x with a lease of 2 s, and "second" on node 0 waits.
 func twoInLine(t *testing.T) (w *reloaded, token uint64) {
-	w = newReloaded(t, level.Shares, replica.DefaultLimits)
+	w = newReloaded(t, level.Highest, replica.DefaultLimits)
 	for i, client := range []string{"first", "second"} {
 		w.apply(1-i, &replica.Connect{Connection: 1, ClientID: client})
 		w.apply(1-i, claimOf(1, replica.Lease{Length: 2 * time.Second}, "x"))
@@ -276,7 +276,7 @@ func TestAFencedPublishNeedsThePresentToken(t *testing.T) {
 }
 
 func TestClaimsHaveBounds(t *testing.T) {
-	w := newTown(t, level.Shares, func(l *replica.Limits) { l.Claims, l.SessionSubscriptions = 64, 10 })
+	w := newTown(t, level.Highest, func(l *replica.Limits) { l.Claims, l.SessionSubscriptions = 64, 10 })
 	granted := func(v visitor, name string) bool {
 		return !w.do(claimOf(v.number, replica.Lease{}, name)).Effects[0].Codes[0].Failed()
 	}
@@ -309,7 +309,7 @@ func TestClaimsHaveBounds(t *testing.T) {
 
 func TestManyNamesPassOnInBoundedSteps(t *testing.T) {
 	const connections, each = 10, 10_000
-	w := newTown(t, level.Shares, func(*replica.Limits) {})
+	w := newTown(t, level.Highest, func(*replica.Limits) {})
 	w.unchecked = true
 	for c := range connections {
 		names := make([]string, each)
@@ -334,7 +334,7 @@ func TestManyNamesPassOnInBoundedSteps(t *testing.T) {
 
 // Member 3 is replaced. Its successor uses the same numbers, but knows nothing of the holder.
 func TestAReplacedMemberCannotReleaseAName(t *testing.T) {
-	c, next, newcomer := newChanging(t, level.Shares)
+	c, next, newcomer := newChanging(t, level.Highest)
 	for _, member := range []int{3, 0, 1, 2} {
 		c.apply(member, &replica.Connect{Connection: 1, ClientID: fmt.Sprint(member)}, replica.Applied)
 		c.apply(member, claimOf(1, replica.Lease{}, "x"), replica.Applied)

@@ -58,7 +58,7 @@ var commands = []replica.Command{
 	&replica.Suspect{Incarnation: 1, Withdraw: true},
 }
 
-// sharesSetup gives a machine at level.Shares a record of each feature. Node 0 submits the commands.
+// sharesSetup gives a machine at level.Highest a record of each feature. Node 0 submits the commands.
 var sharesSetup = []replica.Command{
 	&replica.SetBridges{Specs: []replica.BridgeSpec{{Name: "b", Sends: true, Filters: []string{"t"}}}},
 	&replica.SteerBridge{Name: "b", Action: replica.Claim},
@@ -89,7 +89,7 @@ var fuzzSeeds = slices.Concat(commands, sharesSetup, []replica.Command{
 // afterSharesSetup returns the records of a machine that has applied sharesSetup.
 func afterSharesSetup(t testing.TB) records {
 	m, disk := replica.New(2, replica.DefaultLimits), records{}
-	m.Raise(level.Shares)
+	m.Raise(level.Highest)
 	for i, cmd := range sharesSetup {
 		var res replica.Result
 		if m.Apply(second, 0, cmd.Append(replica.Header{Incarnation: 1, Number: uint64(i)}.Append(nil)), &res); res.Outcome != replica.Applied {
@@ -254,7 +254,7 @@ func FuzzApply(f *testing.F) {
 
 // applyAtShares applies a command after sharesSetup, and lets leases and timers run out. The state must reload to the same hash throughout.
 func applyAtShares(t *testing.T, node int, cmd replica.Command) {
-	m := newReloaded(t, level.Shares, replica.DefaultLimits)
+	m := newReloaded(t, level.Highest, replica.DefaultLimits)
 	m.every = uint64(len(sharesSetup))
 	for _, setup := range sharesSetup {
 		m.apply(0, setup)

@@ -105,7 +105,7 @@ func (r *registers) draw(x *rand.Rand) (*replica.Message, *replica.Instructions)
 func TestInstructionsAreLikeTheModel(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(10) {
-		x, m := rand.New(rand.NewPCG(seed, 0)), newReloaded(t, level.Shares, replica.DefaultLimits)
+		x, m := rand.New(rand.NewPCG(seed, 0)), newReloaded(t, level.Highest, replica.DefaultLimits)
 		model, writers := registers{values: map[string]register{}, ids: map[string]replica.Position{}}, [4]*writer{}
 		for step := range uint64(200) {
 			m.now += int64(time.Millisecond)
@@ -168,7 +168,7 @@ func tickFor(m *reloaded, d time.Duration) (ticks int) {
 }
 
 func TestTheWindowOfAnIDLeavesOutStalls(t *testing.T) {
-	m := newReloaded(t, level.Shares, replica.DefaultLimits)
+	m := newReloaded(t, level.Highest, replica.DefaultLimits)
 	m.apply(0, &replica.Connect{Connection: 1, ClientID: "c"})
 	if _, _, ok := m.Beat(); ok {
 		t.Error("ticks are wanted although nothing waits")
@@ -193,7 +193,7 @@ func TestTheWindowOfAnIDLeavesOutStalls(t *testing.T) {
 func TestIDsHaveALimitAndShares(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.OnceIDs = 3000
-	m := newReloaded(t, level.Shares, limits)
+	m := newReloaded(t, level.Highest, limits)
 	m.every = 1000
 	m.apply(0, &replica.Connect{Connection: 1, ClientID: "greedy", User: "eve"})
 	m.apply(0, &replica.Connect{Connection: 2, ClientID: "modest", User: "bob"})
@@ -210,7 +210,7 @@ func TestIDsHaveALimitAndShares(t *testing.T) {
 }
 
 func TestAWillThatCannotBeRetainedDoesNotWin(t *testing.T) {
-	m := newReloaded(t, level.Shares, replica.DefaultLimits)
+	m := newReloaded(t, level.Highest, replica.DefaultLimits)
 	m.apply(0, quotaOf("eve", replica.PoolRetained, 0))
 	m.apply(0, &replica.Connect{Connection: 1, ClientID: "c", User: "eve", Will: letter("t", 1, true), WillInstructions: withInstruction(nil, "if=absent")})
 	if got := show(m.apply(0, &replica.End{Connection: 1, PublishWill: true})); strings.Contains(got, "deliver") {
@@ -219,7 +219,7 @@ func TestAWillThatCannotBeRetainedDoesNotWin(t *testing.T) {
 }
 
 func TestIDsAndSendersSurviveARestoreIntoANewCluster(t *testing.T) {
-	m := newReloaded(t, level.Shares, replica.DefaultLimits)
+	m := newReloaded(t, level.Highest, replica.DefaultLimits)
 	connect := &replica.Connect{Connection: 1, ClientID: "c", User: "eve"}
 	write := func(word string) replica.Outcome {
 		return m.apply(0, &replica.Publish{Connection: 1, Message: *letter("t", 1, true), Instructions: withInstruction(nil, word)}).Outcome
@@ -243,7 +243,7 @@ func TestIDsAndSendersSurviveARestoreIntoANewCluster(t *testing.T) {
 
 func TestALateMessageOfAnAnonymousClientNamesItsSender(t *testing.T) {
 	m := newBencher()
-	m.Raise(level.Shares)
+	m.Raise(level.Highest)
 	m.do(&replica.Connect{Connection: 1, ClientID: "c"})
 	m.do(&replica.Connect{Connection: 2, ClientID: "c"})
 	m.do(&replica.Publish{Connection: 1, Message: replica.Message{Topic: "late"}})

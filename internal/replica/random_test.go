@@ -351,4 +351,4 @@ func TestDigestTellsStatesApart(t *testing.T) {
 }
 
 // levels lists the machine levels, ascending.
-var levels = []int{level.First, level.Queues, level.Shares}
+var levels = []int{level.First, level.Queues, level.Shares, level.Bounds}

@@ -22,7 +22,7 @@ type timed struct {
 }
 
 func newTimed(t *testing.T, limits replica.Limits) *timed {
-	x := &timed{reloaded: newReloaded(t, level.Shares, limits)}
+	x := &timed{reloaded: newReloaded(t, level.Highest, limits)}
 	x.do(&replica.Connect{Connection: 1, ClientID: "a", User: "ann"})
 	x.do(&replica.Connect{Connection: 2, ClientID: "b", User: "ben"})
 	return x
@@ -324,7 +324,7 @@ func BenchmarkMillionTimers(b *testing.B) {
 				m.Flush(func(_, _ []byte) {})
 			}
 		}
-		m.Raise(level.Shares)
+		m.Raise(level.Highest)
 		apply(&replica.Connect{Connection: 1, ClientID: "a", User: "ann"})
 		start := time.Now()
 		for i := range timers {

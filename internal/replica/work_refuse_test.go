@@ -11,7 +11,7 @@ import (
 
 // refusing returns a machine with the publisher "x" on connection 1, the persistent subscriber "y", and a queue "a" that refuses.
 func refusing(t *testing.T, limits replica.Limits, settings replica.QueueSettings) *reloaded {
-	r := newReloaded(t, level.Shares, limits)
+	r := newReloaded(t, level.Highest, limits)
 	r.apply(0, &replica.Connect{Connection: 1, ClientID: "x", Expiry: 99, Will: &replica.Message{Topic: "t", QoS: 1}})
 	r.apply(0, &replica.Connect{Connection: 2, ClientID: "y", Expiry: 99})
 	r.apply(0, &replica.Subscribe{Connection: 2, Subscriptions: []replica.Subscription{{Filter: "#", QoS: 1}}})

@@ -131,7 +131,7 @@ func (d *workDraw) step() (got, want []string) {
 func TestWorkQueuesAgainstTheOracle(t *testing.T) {
 	dead, refused := 0, uint64(0)
 	for seed := range uint64(80) {
-		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, level.Queues+int(seed%2), replica.DefaultLimits)}
+		d := &workDraw{Rand: rand.New(rand.NewPCG(seed, 0)), m: newReloaded(t, levels[1+int(seed)%(len(levels)-1)], replica.DefaultLimits)}
 		d.lost, d.reported = map[string]uint64{}, map[string]uint64{}
 		d.now, d.queues, d.clients, d.m.every = 1, map[string]*slowQueue{}, []*slowClient{{id: "x"}, {id: "y"}, {id: "z"}}, 1+seed%7
 		for step := range 300 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foxmq/foxmq"
 	"github.com/foxmq/foxmq/foxmqtest"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/test/kit"
 )
@@ -170,7 +171,7 @@ func TestAnIDOutlivesARestartAndALoserLeavesNoTrace(t *testing.T) {
 	var versions []string
 	for range 2 {
 		p := kit.Connect(t, c.Addr(0), mqtt.Connect{ClientID: "p", CleanStart: true})
-		if got := valueOf(p.Connack.UserProperties, "foxmq-level"); got != "7" {
+		if got := valueOf(p.Connack.UserProperties, "foxmq-level"); got != strconv.Itoa(level.Highest) {
 			t.Errorf("CONNACK names the level %q", got)
 		}
 		for _, id := range []string{"winner", "loser"} {
@@ -214,8 +215,8 @@ func TestAnIdleClusterTicksWhileAnIDIsRemembered(t *testing.T) {
 func TestAHeldLevelRefusesConditions(t *testing.T) {
 	c := foxmqtest.Start(t, 1, func(o *foxmq.Options) { o.HoldLevel = true })
 	p := kit.Connect(t, c.Addr(0), mqtt.Connect{CleanStart: true})
-	level := valueOf(p.Connack.UserProperties, "foxmq-level")
-	if ack, err := writeIf(p.Peer, "k", "v", "absent", "id"); level != "1" || err != nil || ack.Code != 0x83 || ack.ReasonString == "" {
-		t.Errorf("at level %s: %+v, %v", level, ack, err)
+	held := valueOf(p.Connack.UserProperties, "foxmq-level")
+	if ack, err := writeIf(p.Peer, "k", "v", "absent", "id"); held != "1" || err != nil || ack.Code != 0x83 || ack.ReasonString == "" {
+		t.Errorf("at level %s: %+v, %v", held, ack, err)
 	}
 }

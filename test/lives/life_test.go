@@ -114,7 +114,7 @@ func (l *life) live() {
 func (l *life) found(first *stormKind) {
 	size, supports := max(first.members, drawSize(l.rng)), uint64(level.Highest)
 	if first.name == "upgrade" {
-		supports = pick[uint64](l.rng, level.First, level.Queues)
+		supports = pick[uint64](l.rng, level.First, level.Queues, level.Shares)
 	}
 	l.founding = &addressbook.Book{}
 	for range size {

@@ -26,7 +26,7 @@ func newRisen(t *testing.T) *risen {
 	m := replica.New(1, replica.DefaultLimits)
 	m.Trust(func(*event.LevelPromise) bool { return true })
 	r := &risen{New(Config{State: machineState{machine: m}, Members: rpc.New(rpc.Config{})}), t, m, time.Unix(1, 0)}
-	r.apply(&replica.Rise{Level: level.Shares, Promises: []event.LevelPromise{{Level: level.Shares, Time: r.now.UnixNano()}}})
+	r.apply(&replica.Rise{Level: level.Highest, Promises: []event.LevelPromise{{Level: level.Highest, Time: r.now.UnixNano()}}})
 	r.apply(&replica.Connect{Connection: 1, ClientID: "c"})
 	return r
 }
