@@ -3,11 +3,13 @@ package broker
 import (
 	"iter"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // View gives operators read access to a client of this node. Views are made and used on the goroutine that applies ordered commands, in
@@ -79,7 +81,12 @@ func (v View) Dropped() uint64 { return v.c.dropped.Load() }
 // Load returns how many messages wait in the client's queue, and how many were sent and are not acknowledged yet.
 func (v View) Load() (queued, inFlight int) {
 	o := &v.c.outbox
-	o.whileConnected(func() { queued, inFlight = o.session.Load() })
+	o.whileConnected(func() {
+		queued, inFlight = o.session.Load()
+		if unread := o.unread(); unread > 0 {
+			queued += unread - 1 // their placeholder is counted already
+		}
+	})
 	return queued, inFlight
 }
 
@@ -87,11 +94,7 @@ func (v View) Load() (queued, inFlight int) {
 func (v View) Messages(most int) (queued []replica.Delivery, inFlight []session.Flight) {
 	o := &v.c.outbox
 	o.whileConnected(func() {
-		for e := range o.session.Queue() {
-			if queued = append(queued, replica.Delivery{Message: e.Message.message, QoS: e.QoS, Retain: e.Retain}); len(queued) == most {
-				break
-			}
-		}
+		queued = v.queued(most)
 		for f := range o.session.Flights() {
 			if inFlight = append(inFlight, f); len(inFlight) == most {
 				break
@@ -99,6 +102,29 @@ func (v View) Messages(most int) (queued []replica.Delivery, inFlight []session.
 		}
 	})
 	return queued, inFlight
+}
+
+// queued returns the first messages that wait to be sent. The caller holds outbox.mu.
+func (v View) queued(most int) (queued []replica.Delivery) {
+	o, r := &v.c.outbox, v.c.resumed
+	older := 0 // how many of the listed messages precede the unread ones of a resumed session
+	for e := range o.session.Queue() {
+		queued = append(queued, replica.Delivery{Message: e.Message.message, QoS: e.QoS, Retain: e.Retain})
+		if r != nil && e.Numbered && e.Number < r.next {
+			older = len(queued)
+		}
+		if len(queued) == most {
+			break
+		}
+	}
+	if o.unread() == 0 {
+		return queued
+	}
+
+	w, _ := r.window(most)
+	unread := container.Map(w.Deliveries, func(u replica.Unfinished) replica.Delivery { return *u.Delivery })
+	queued = slices.Insert(queued, older, unread...)
+	return queued[:min(len(queued), most)]
 }
 
 // SubscriptionCount returns how many subscriptions the method Subscriptions returns.

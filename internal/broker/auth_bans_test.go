@@ -179,7 +179,7 @@ func TestBansAreListed(t *testing.T) {
 
 func TestBansThatAreRefused(t *testing.T) {
 	play(t, usual, func(k *kit) {
-		k.stream.machine = replica.New(2, replica.Limits{Bans: 1, Connections: 9})
+		k.stream.use(replica.New(2, replica.Limits{Bans: 1, Connections: 9}))
 		k.ban(target(replica.BanClient, "eve"), 0)
 		_, err := k.broker.Ban(context.Background(), &replica.Ban{Target: target(replica.BanClient, "mallory")})
 		if !errors.Is(err, broker.ErrTooManyBans) {

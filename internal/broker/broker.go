@@ -53,8 +53,9 @@ type Broker struct {
 	observers atomic.Int64 // the number of goroutines that pass events to observing hooks, not counting those stuck in a hook
 	dispatcher
 
-	clients sync.WaitGroup // the open connections of clients
-	conns   connTable
+	clients     sync.WaitGroup // the open connections of clients
+	conns       connTable
+	resumeTurns resumeTurns
 }
 
 // New returns a Broker. Run starts it.

@@ -65,6 +65,8 @@ type client struct {
 	sendMaximum      uint16      // how many messages may be in flight to the client
 	endWaiter        *endWaiter  // set if endMatters
 
+	resumed *resumption // nil unless earlier connections have left something unfinished; set at admission
+
 	info     *ClientInfo // passed to hooks; nil if there are none
 	observer *observer   // nil if no hook observes the client
 

@@ -24,8 +24,16 @@ func (h *handshake) orderConnect(p *mqtt.Connect) error {
 		cmd.User = c.shownUser()
 	}
 	cmd.Bound = c.broker.config.BindClientIDs && c.broker.hasShares()
-	h.submitConnect(cmd)
-	return h.awaitAdmission(cmd)
+
+	timeout := time.After(c.broker.config.ConnectTimeout)
+	order := func() error {
+		h.submitConnect(cmd)
+		return h.awaitAdmission(cmd, timeout)
+	}
+	if h.needsTurn() {
+		return h.inTurn(timeout, order)
+	}
+	return order()
 }
 
 func (b *Broker) hasShares() bool {
@@ -55,11 +63,11 @@ func willMessage(w *mqtt.Will) *replica.Message {
 	}
 }
 
-// awaitAdmission waits until the CONNECT is applied, for at most Config.ConnectTimeout. Without a quorum, clients with local (not
+// awaitAdmission waits until the CONNECT is applied, or until the timeout. Without a quorum, clients with local (not
 // persistent) sessions connect at once (docs/reference/semantics.md, "Losing the quorum").
-func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
+func (h *handshake) awaitAdmission(cmd *replica.Connect, timeout <-chan time.Time) error {
 	c := h.client
-	timeout, poll := time.After(c.broker.config.ConnectTimeout), time.Tick(quorumPoll)
+	poll := time.Tick(quorumPoll)
 	for h.ctx.Err() == nil && !pace.Closed(h.admitted) {
 		if c.expiry == 0 && c.broker.config.State.Stalled() && h.startClean(cmd) {
 			c.broker.admitUnordered(c, cmd)
@@ -70,8 +78,7 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 		case <-poll:
 		case <-timeout:
 			if !pace.Closed(h.admitted) {
-				c.broker.counters.ConnectTimeouts.Add(1)
-				c.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})
+				h.timeOut()
 			}
 		}
 	}
@@ -79,6 +86,12 @@ func (h *handshake) awaitAdmission(cmd *replica.Connect) error {
 		return errRefused
 	}
 	return nil
+}
+
+// timeOut refuses a client whose CONNECT was not applied within Config.ConnectTimeout.
+func (h *handshake) timeOut() {
+	h.client.broker.counters.ConnectTimeouts.Add(1)
+	h.client.refuse(&mqtt.Error{Code: mqtt.ServerUnavailable})
 }
 
 // startClean reports whether the CONNECT is a clean start, and changes it into one if no session is stored for the client. Without a
@@ -99,7 +112,7 @@ func (h *handshake) startClean(cmd *replica.Connect) bool {
 }
 
 // admit queues CONNACK and marks the client as connected. It runs on the goroutine that applies ordered commands. The argument stored is
-// the client's persistent session, or nil if it has none; resumed holds the messages that wait in that session.
+// the client's persistent session, or nil if it has none; resumed holds the first messages that wait in that session.
 func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing]) bool {
 	c := o.client
 	o.mu.Lock()
@@ -114,9 +127,6 @@ func (o *outbox) admit(stored *replica.Session, resumed []session.Entry[outgoing
 		o.session = session.NewPersistent[outgoing](c.handshake.limits, stored.Offered)
 		for _, e := range resumed {
 			o.session.Push(e)
-		}
-		if len(stored.Unreleased) > 0 {
-			c.publisher.unreleased = &unreleasedIDs{stored.Unreleased}
 		}
 	}
 	c.announceLevel(c.handshake.connack)

@@ -329,7 +329,7 @@ func TestStoppingDoesNotWaitForTheOrder(t *testing.T) {
 
 func TestTheClusterHasNoRoomForAConnection(t *testing.T) {
 	play(t, usual, func(k *kit) {
-		k.stream.machine = replica.New(2, replica.Limits{Connections: 1})
+		k.stream.use(replica.New(2, replica.Limits{Connections: 1}))
 		k.join("first", mqtt.V5)
 		p, old := k.dial("second", mqtt.V5), k.dial("third", mqtt.V311)
 		p.connect()

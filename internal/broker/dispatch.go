@@ -22,7 +22,7 @@ type dispatcher struct {
 	leaving  map[string]chan struct{} // by client id: closed when that client's connection to another node ends
 	progress progressClients
 	clock    streamClock
-	machine  *replica.Machine // for publishEvents
+	machine  *replica.Machine // during Applied, it has already applied the whole batch
 
 	now      int64                       // when the current batch of results arrived, as a value of Broker.elapsed
 	serial   uint64                      // counts the messages that were matched; identifies the current one

@@ -29,33 +29,6 @@ func (d *dispatcher) sendTo(effect *replica.Effect, now int64) {
 	}
 }
 
-// resume returns the initial queue of a persistent session, or nil for a local session.
-func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[outgoing] {
-	if stored == nil {
-		return nil
-	}
-	c.checkDeliveries.Store(stored.Present)
-	c.wantsSenders.Store(stored.Senders)
-	now := d.broker.elapsed()
-	entries := make([]session.Entry[outgoing], 0, len(stored.Unfinished))
-	paused := stored.Paused
-	for _, u := range stored.Unfinished {
-		for ; len(paused) > 0 && paused[0].Number <= u.Number; paused = paused[1:] {
-			entries = append(entries, pausedMark(paused[0].Index))
-		}
-		e := d.deliveryEntry(c, u.Delivery, now)
-		e.Free, e.Again, e.Received = true, u.Number < stored.Offered, u.Received
-		if c.shouldQueue(&e, u.Position.Index) {
-			traceQueued(&e)
-			entries = append(entries, e)
-		}
-	}
-	for _, p := range paused {
-		entries = append(entries, pausedMark(p.Index))
-	}
-	return entries
-}
-
 func (d *dispatcher) deliveryEntry(c *client, delivery *replica.Delivery, now int64) session.Entry[outgoing] {
 	m := delivery.Message
 	expires := d.clock.expires(m, delivery.Time, now)

@@ -11,7 +11,7 @@
 //
 //	broker, config  the Broker, its listeners, its table of connections and its settings
 //	client          one connection: its state, its end, its log lines, clients of an embedding program
-//	connect         CONNECT: checks, takeover of an older connection, admission, redirection
+//	connect         CONNECT: checks, takeover of an older connection, admission, resuming a session, redirection
 //	auth            logins, authentication methods (AUTH), permissions, bans, offences
 //	receive         the reader's loop, and acknowledgements from the client
 //	publish         PUBLISH on its way into the stream, its instructions (conditions, timers), and the result that the publisher gets

@@ -68,6 +68,7 @@ func (s *fakeStream) serve(t testing.TB, config broker.Config) *broker.Broker {
 		t.Fatal(err)
 	}
 	s.broker = b
+	b.Restored(s.machine)
 	return b
 }
 

@@ -130,15 +130,18 @@ func (o *outbox) awaitEmpty(within time.Duration, written bool) bool {
 	defer o.mu.Unlock()
 	late := false
 	defer time.AfterFunc(within, func() { o.whileConnected(func() { late = true; o.change.Broadcast() }) }).Stop()
-	empty := func() bool { return o.session.Empty() && (!written || !o.writing) }
+	empty := func() bool { return o.drained() && (!written || !o.writing) }
 	for o.phase == connected && !empty() && !late {
 		o.change.Wait()
 	}
 	return o.phase == connected && empty()
 }
 
+// drained reports whether nothing waits for the writer. The caller holds mu.
+func (o *outbox) drained() bool { return o.session.Empty() && o.unread() == 0 }
+
 // isEmpty reports whether the client is connected and the writer has taken all messages from the queue.
 func (o *outbox) isEmpty() (empty bool) {
-	o.whileConnected(func() { empty = o.session.Empty() })
+	o.whileConnected(func() { empty = o.drained() })
 	return empty
 }

@@ -448,7 +448,7 @@ func TestAQueueThatIsFullClosesTheConnection(t *testing.T) {
 	inVersionsPersistent(t, func(k *kit, v mqtt.Version) {
 		limits := replica.DefaultLimits
 		limits.Queue = 2
-		k.stream.machine = replica.New(2, limits)
+		k.stream.use(replica.New(2, limits))
 		p, pub := k.begin("client", v), k.join("pub", v)
 		p.subscribe("a")
 		for id := range uint16(3) {

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"cmp"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,11 +18,10 @@ import (
 
 // publisher submits and answers a client's publishes. Only the client's reader goroutine uses its fields, except the atomic ones and caughtUp.
 type publisher struct {
-	client     *client
-	unapplied  atomic.Int32    // publishes that are submitted or wait to be, and have no result yet
-	snapshots  atomic.Int32    // bytes of snapshots and other requests that wait to be ordered, beyond what the stream counts
-	caughtUp   pace.LazySignal // raised when unapplied falls to 0, and when a snapshot is ordered
-	unreleased *unreleasedIDs  // nil unless a resumed session awaits PUBRELs; set before the client is admitted
+	client    *client
+	unapplied atomic.Int32    // publishes that are submitted or wait to be, and have no result yet
+	snapshots atomic.Int32    // bytes of snapshots and other requests that wait to be ordered, beyond what the stream counts
+	caughtUp  pace.LazySignal // raised when unapplied falls to 0, and when a snapshot is ordered
 
 	aliases        []string        // topics by alias minus 1; "" if the alias is not defined
 	publish        replica.Publish // reused for every PUBLISH
@@ -113,28 +111,7 @@ func (u *publisher) process(p *mqtt.Publish, token replica.Token) error {
 // even if permissions or limits have changed since [MQTT-4.3.3-10]. A refusal would let the client reuse a packet identifier that the state
 // machine still holds, and its next message with that identifier would be dropped as a duplicate.
 func (u *publisher) isDuplicate(p *mqtt.Publish) bool {
-	return p.QoS == 2 && u.unreleased.has(p.PacketID)
-}
-
-// unreleasedIDs are the packet identifiers of publishes at QoS 2 from earlier connections that wait for PUBREL. Nil, the usual
-// case, means none.
-type unreleasedIDs struct{ ids []uint16 } // ascending
-
-func (h *unreleasedIDs) has(id uint16) bool {
-	if h == nil {
-		return false
-	}
-	_, found := slices.BinarySearch(h.ids, id)
-	return found
-}
-
-func (h *unreleasedIDs) release(id uint16) {
-	if h == nil {
-		return
-	}
-	if index, found := slices.BinarySearch(h.ids, id); found {
-		h.ids = slices.Delete(h.ids, index, index+1)
-	}
+	return p.QoS == 2 && u.client.resumed != nil && u.client.resumed.unreleased.Has(p.PacketID)
 }
 
 // resolveAlias sets the topic that an alias stands for, or defines the alias [MQTT-3.3.2-8].

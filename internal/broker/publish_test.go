@@ -343,7 +343,7 @@ func TestWhatASupersededConnectionPublishedIsNotAcknowledged(t *testing.T) {
 
 func TestNoRoomForARetainedMessage(t *testing.T) {
 	play(t, usual, func(k *kit) {
-		k.stream.machine = replica.New(2, replica.Limits{Connections: 10, Retained: 1, RetainedBytes: 1 << 20})
+		k.stream.use(replica.New(2, replica.Limits{Connections: 10, Retained: 1, RetainedBytes: 1 << 20}))
 		p, old := k.join("new", mqtt.V5), k.join("old", mqtt.V311)
 		p.retain("a", "x")
 		p.retain("b", "x")

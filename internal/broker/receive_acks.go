@@ -128,7 +128,9 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 // Release command (docs/reference/semantics.md, "Publishing").
 func (c *client) onPubrel(p *mqtt.Pubrel) error {
 	if c.persistent {
-		c.publisher.unreleased.release(p.PacketID)
+		if c.resumed != nil {
+			c.resumed.unreleased.Remove(p.PacketID)
+		}
 		if err := c.outbox.awaitControl(); err != nil {
 			return err
 		}

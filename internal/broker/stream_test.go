@@ -61,6 +61,12 @@ func (s *fakeStream) set(f func()) {
 	s.change.Broadcast()
 }
 
+// use replaces the machine, before anything is applied.
+func (s *fakeStream) use(m *replica.Machine) {
+	s.machine = m
+	s.broker.Restored(m)
+}
+
 // stall stops the order; with it the quorum is gone.
 func (s *fakeStream) stall() { s.set(func() { s.stalled, s.quorum = true, false }) }
 

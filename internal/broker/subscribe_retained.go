@@ -25,6 +25,7 @@ type replay struct {
 
 	persistent bool // the session is persistent, so the state machine sends the messages above QoS 0
 	paused     bool // the state machine sends all the messages, in batches; see pausedMark
+	resumes    bool // the placeholder stands for the unread deliveries of client.resumed instead
 
 	end *replayEnd // if set, nothing is fetched: the placeholder marks the end of a snapshot's retained messages
 	// feed, if set, returns the next messages instead of the retained ones, and whether there may be more. It runs on the apply goroutine.
@@ -53,6 +54,10 @@ func (o *outbox) continueReplay(r *replay) error {
 	}
 	c := o.client
 	return c.broker.config.State.Do(func(m *replica.Machine) {
+		if r.resumes {
+			c.resumed.reached()
+			return
+		}
 		if r.end != nil {
 			r.end.reached(&c.broker.dispatcher, c, m)
 			return

@@ -14,7 +14,7 @@ func inBatches(t *testing.T, script func(k *kit, pub *peer)) {
 	play(t, generous, func(k *kit) {
 		limits := replica.DefaultLimits
 		limits.Replay = 2
-		k.stream.machine = replica.New(4, limits)
+		k.stream.use(replica.New(4, limits))
 		k.stream.rise(t)
 		pub := k.join("pub", mqtt.V5)
 		for _, name := range "abcdef" {

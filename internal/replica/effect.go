@@ -96,17 +96,18 @@ type Session struct {
 	CreatedAt uint64 // index of the CONNECT that created the session; unique for the client ID
 	Present   bool   // session present flag: the session existed before
 	Reads     bool   // the session has subscriptions that read the history
-	Senders   bool   // the session has a subscription that asks for senders
 	Next      uint64 // number of the session's next delivery
-	// Offered is the lowest delivery number that no earlier connection can have sent.
+	// Offered is the lowest delivery number that no earlier connection can have sent. Unfinished
+	// deliveries below it are sent again with DUP [MQTT-4.4.0-1].
 	Offered uint64
-	// Unfinished lists the numbered deliveries that are not finished, oldest first. Those below Offered may have
-	// been sent, so they are sent again with DUP [MQTT-4.4.0-1].
-	Unfinished []Unfinished
-	// Unreleased lists the packet identifiers of the client's QoS 2 publishes that wait for PUBREL, ascending.
-	Unreleased []uint16
+	// Waiting is the number of unfinished deliveries. Machine.Window returns them.
+	Waiting int
 	// Paused lists the Subscribes that have retained messages left to send, oldest first.
 	Paused []PausedReplay
+
+	// These lists exist only below level.ShortResumes, where they are part of the digest.
+	Unfinished []Unfinished // the unfinished deliveries, oldest first
+	Unreleased []uint16     // the packet identifiers of the client's publishes that wait for PUBREL, ascending
 }
 
 // Unfinished is a delivery that is not finished.

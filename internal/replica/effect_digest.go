@@ -86,7 +86,7 @@ func (d *digest) session(s *Session) {
 		return
 	}
 	d.buffer = append(d.buffer, bit(s.Present, 1))
-	d.numbers(s.CreatedAt, s.Next, s.Offered, uint64(len(s.Unfinished)))
+	d.numbers(s.CreatedAt, s.Next, s.Offered, uint64(s.Waiting))
 	for _, u := range s.Unfinished {
 		d.delivery(u.Delivery, u.Received)
 	}

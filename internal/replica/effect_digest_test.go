@@ -85,6 +85,7 @@ func TestDigestTellsEffectsApart(t *testing.T) {
 		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.CreatedAt++ },
 		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.Present = true },
 		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.Next++ },
+		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.Waiting++ },
 		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) { s.Offered++ },
 		func(_ *replica.Result, _ *replica.Message, _ *replica.Delivery, s *replica.Session) {
 			s.Unfinished = nil

@@ -164,7 +164,9 @@ func (x *mixture) step() {
 }
 
 func (x *mixture) apply(node int, cmd replica.Command) {
-	effects := x.m.apply(node, cmd).Effects
+	res := x.m.apply(node, cmd)
+	listSessions(x.m.Machine, res)
+	effects := res.Effects
 	pauses := slices.ContainsFunc(effects, func(e replica.Effect) bool { return e.Kind == replica.Paused })
 	for _, e := range effects {
 		x.seen[e.Kind] = true

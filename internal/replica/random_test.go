@@ -252,6 +252,7 @@ func compare(
 	var res replica.Result
 	want := o.apply(now, node, h, cmd)
 	m.Apply(now, node, cmd.Append(h.Append(nil)), &res)
+	listSessions(m, &res)
 	if got := show(&res); got != want {
 		t.Fatalf("transaction %d, %T:\ngot:\n%swant:\n%s", i, cmd, got, want)
 	}

@@ -58,6 +58,7 @@ func (s *script) do(words []string) string {
 	s.now += second
 	var res replica.Result
 	s.machine.Apply(s.now, node, tx, &res)
+	listSessions(s.machine, &res)
 	return show(&res)
 }
 

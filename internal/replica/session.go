@@ -47,8 +47,9 @@ type session struct {
 	work          *sessionWork   // nil unless it has joined a work queue
 	unreleased    map[byte]*page // packet identifiers of publishes at QoS 2 that wait for PUBREL
 
-	subscriptionBytes int // this session's part of sessions.subscriptionBytes
-	pages             int // number of pages in unreleased that are not empty
+	subscriptionBytes int   // this session's part of sessions.subscriptionBytes
+	memberships       int32 // number of shared subscriptions
+	pages             int32 // number of pages in unreleased that are not empty
 
 	willAt timer // publishes the will; runs only while the client is disconnected
 	endAt  timer // ends the session; runs only while the client is disconnected
@@ -165,22 +166,6 @@ func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 	}
 	old.willAt.stop()
 	old.endAt.stop()
-}
-
-// resume returns the state of a persistent session for its new connection, which may send all queued deliveries from now on.
-func (m *Machine) resume(s *session, present bool) *Session {
-	m.expireQueue(s)
-	return &Session{
-		CreatedAt:  s.createdAt,
-		Present:    present,
-		Next:       s.queue.next,
-		Offered:    s.queue.offer(),
-		Unfinished: s.queue.unfinished(),
-		Unreleased: s.unreleasedIDs(),
-		Reads:      s.bookmark != nil,
-		Senders:    s.asksForSenders(),
-		Paused:     s.pauses(),
-	}
 }
 
 // Stored reports whether there is a session that a CONNECT of the client without clean start would resume.

@@ -17,6 +17,7 @@ type block struct {
 	first   uint64    // the first delivery number of the range; a multiple of blockSize
 	list    []pending // by ascending offset
 	singles singles   // nil unless it is stored in the old format, with a record for each delivery
+	shared  int       // how many of the deliveries belong to shared subscriptions
 
 	heapIndex       // in queue.expiring
 	expires   int64 // no delivery of the block expires before this time; valid only while the block is in queue.expiring

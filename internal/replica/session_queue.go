@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
-	"github.com/foxmq/foxmq/internal/replica/loss"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
@@ -25,7 +24,12 @@ type queue struct {
 	replayed int                        // how many of the deliveries are retained messages for new subscriptions
 	direct   struct{ count, bytes int } // the deliveries of direct messages, which have separate limits
 	bytes    int                        // size of the deliveries that are neither retained nor direct messages
-	expiring container.Heap[*block]     // the blocks with unsent deliveries that can expire
+	expiring container.Heap[*block]     // the blocks with deliveries that can expire
+	overdue  []uint64                   // block.first of the blocks that may have overdue deliveries, ascending
+
+	shared      int            // how many of the deliveries belong to shared subscriptions
+	movable     map[string]int // how many of those have QoS 1, by shared subscription; see reassignShared
+	movablePeak int32          // of the map movable, for container.Delete
 }
 
 // fits reports whether the limits and shares allow one more delivery of the message in the session's queue. The argument own is the size of
@@ -76,7 +80,7 @@ func (m *Machine) enqueue(s *session, number uint64, p pending) {
 // addDelivery adds a delivery to its block, and counts it.
 func (m *Machine) addDelivery(b *block, number uint64, p pending) {
 	b.watch(b.insert(number, p, &m.changes))
-	m.countDelivery(b.session, &p, 1)
+	m.countDelivery(b, &p, 1)
 	m.addUse(&p)
 }
 
@@ -93,7 +97,7 @@ func (m *Machine) completeAt(b *block, i int) {
 		q.implied = 0
 		m.changes.touch(b.session)
 	}
-	m.countDelivery(b.session, &b.list[i], -1)
+	m.countDelivery(b, &b.list[i], -1)
 	m.removeUse(&b.list[i])
 	b.remove(i, &m.changes)
 	if b.deleted {
@@ -103,7 +107,12 @@ func (m *Machine) completeAt(b *block, i int) {
 }
 
 // countDelivery updates the counts for a delivery that is added (sign 1) or removed (sign -1).
-func (m *Machine) countDelivery(s *session, p *pending, sign int) {
+func (m *Machine) countDelivery(b *block, p *pending, sign int) {
+	if p.group() != "" {
+		b.countShared(p, sign)
+	}
+
+	s := b.session
 	q, own := &s.queue, p.ownBytes()
 	q.live += sign
 	m.counts.Queued += sign
@@ -117,6 +126,25 @@ func (m *Machine) countDelivery(s *session, p *pending, sign int) {
 		q.direct.bytes += sign * (p.body.message.size() + own)
 	default:
 		q.bytes += sign * (p.body.message.size() + own)
+	}
+}
+
+// countShared is the part of countDelivery for a delivery of a shared subscription.
+func (b *block) countShared(p *pending, sign int) {
+	q := &b.session.queue
+	b.shared += sign
+	q.shared += sign
+	if p.qos != 1 {
+		return
+	}
+
+	if q.movable == nil {
+		q.movable = map[string]int{}
+	}
+	if count := q.movable[p.group()] + sign; count > 0 {
+		q.movable[p.group()] = count
+	} else {
+		q.movable = container.Delete(q.movable, p.group(), &q.movablePeak)
 	}
 }
 
@@ -176,6 +204,7 @@ func (q *queue) compact() {
 	if 2*q.emptied > len(q.blocks) {
 		q.blocks, q.emptied = shrunk(slices.DeleteFunc(q.blocks, func(b *block) bool { return b.deleted })), 0
 		q.expiring = shrunk(q.expiring)
+		q.pruneOverdue()
 	}
 }
 
@@ -188,18 +217,24 @@ func (m *Machine) clearQueue(q *queue) {
 	q.compact()
 }
 
-// unfinished lists the deliveries in the queue.
-func (q *queue) unfinished() []Unfinished {
-	list := make([]Unfinished, 0, q.live)
-	for number, p := range q.from(0) {
-		list = append(list, Unfinished{Delivery: p.delivery(number), Received: p.received})
-	}
-	return list
-}
-
 // fromGroups lists the deliveries in the queue that belong to shared subscriptions.
 func (q *queue) fromGroups() []numbered {
-	return q.where(func(p *pending) bool { return p.group() != "" })
+	list := make([]numbered, 0, q.shared)
+	for _, b := range q.blocks {
+		if len(list) == q.shared {
+			break
+		}
+		if b.shared == 0 {
+			continue
+		}
+
+		for i, p := range b.list {
+			if p.group() != "" {
+				list = append(list, numbered{b.number(i), p})
+			}
+		}
+	}
+	return list
 }
 
 // where returns copies of the deliveries that meet a condition.
@@ -229,75 +264,3 @@ func (m *Machine) acknowledge(s *session, a *Ack) Outcome {
 	q.compact()
 	return Applied
 }
-
-// The state machine lets a delivery expire only if it was never offered to a connection. An offered delivery may already have been sent,
-// and only the connection's node knows whether it was.
-
-// offer records that all queued deliveries may be sent from now on, and returns the lowest number that was not offered before.
-func (q *queue) offer() uint64 {
-	for _, b := range q.expiring {
-		b.heapIndex = 0
-	}
-	first := q.offered
-	q.offered, q.implied, q.expiring = q.next, 0, nil
-	return first
-}
-
-// withdraw records that deliveries from this number on were not sent after all. They may therefore expire, and are sent without DUP.
-func (q *queue) withdraw(unsent uint64) {
-	if unsent >= q.offered {
-		return
-	}
-	q.offered = unsent
-	start, _ := q.search(unsent)
-	for _, b := range q.blocks[start:] {
-		for i := range b.list {
-			b.watch(i)
-		}
-	}
-}
-
-func (m *Machine) expireQueue(s *session) {
-	q := &s.queue
-	for len(q.expiring) > 0 && q.expiring[0].expires <= m.time {
-		b := q.expiring.Remove(0)
-		for i := 0; i < len(b.list); {
-			if at, ok := b.deadline(i); ok && at <= m.time {
-				m.loseDelivery(loss.MessageExpired, s, &b.list[i])
-				m.completeAt(b, i)
-				m.counts.QueueExpired++
-			} else {
-				b.watch(i)
-				i++
-			}
-		}
-	}
-	q.compact()
-}
-
-// deadline returns when the block's delivery i expires. Ok is false if it has no expiry or may already have been sent.
-func (b *block) deadline(i int) (at int64, ok bool) {
-	body := b.list[i].body
-	if !body.message.HasExpiry || b.number(i) < b.session.queue.offered {
-		return 0, false
-	}
-	return body.message.deadline(body.time), true
-}
-
-// watch makes sure that expireQueue examines the block when the delivery expires.
-func (b *block) watch(i int) {
-	if at, ok := b.deadline(i); ok && (b.heapIndex == 0 || at < b.expires) {
-		b.unwatch()
-		b.expires = at
-		b.session.queue.expiring.Push(b)
-	}
-}
-
-func (b *block) unwatch() {
-	if b.heapIndex > 0 {
-		b.session.queue.expiring.Remove(int(b.heapIndex) - 1)
-	}
-}
-
-// Before implements container.Item. The order of equal times does not matter.
-func (b *block) Before(other *block) bool { return b.expires < other.expires }

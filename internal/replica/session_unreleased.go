@@ -10,9 +10,12 @@ import (
 type page struct {
 	recordState
 	session *session
-	number  byte      // the range starts at 256 × number
-	ids     [4]uint64 // one bit for each identifier
+	number  byte // the range starts at 256 × number
+	ids     pageBits
 }
+
+// pageBits has one bit for each identifier of a page.
+type pageBits [4]uint64
 
 // A session's pages count towards its user's share of the memory for wills (PoolWillBytes), except for the first freePages, which are
 // enough for 1,024 consecutive identifiers. Pages do not count towards Limits.SessionBytes, because a cluster may already be at that limit
@@ -22,12 +25,12 @@ const (
 	pageOverhead = 192
 )
 
-func (s *session) pageCost() int { return max(0, s.pages-freePages) * pageOverhead }
+func (s *session) pageCost() int { return max(0, int(s.pages)-freePages) * pageOverhead }
 
 // chargePage counts a page that gets its first identifier (sign 1) or loses its last (sign -1).
 func (m *Machine) chargePage(s *session, sign int) {
 	had := s.pageCost()
-	s.pages += sign
+	s.pages += int32(sign)
 	m.chargePages(s, s.pageCost()-had)
 }
 
@@ -42,20 +45,21 @@ func (m *Machine) mayAddUnreleased(s *session, id uint16) bool {
 		m.allows(m.exceeds(s.account, PoolWillBytes, m.willPool(), pageOverhead, pageOverhead))
 }
 
-func (p *page) empty() bool { return p == nil || p.ids == [4]uint64{} }
+func (p *page) empty() bool { return p == nil || p.ids == pageBits{} }
 
 // bit returns where the packet identifier's bit is in its page.
-func (p *page) bit(id uint16) (word *uint64, mask uint64) {
-	return &p.ids[id>>6&3], 1 << (id & 63)
+func (p *pageBits) bit(id uint16) (word *uint64, mask uint64) {
+	return &p[id>>6&3], 1 << (id & 63)
+}
+
+func (p *pageBits) has(id uint16) bool {
+	word, mask := p.bit(id)
+	return *word&mask != 0
 }
 
 func (s *session) isUnreleased(id uint16) bool {
 	p := s.unreleased[byte(id>>8)]
-	if p == nil {
-		return false
-	}
-	word, mask := p.bit(id)
-	return *word&mask != 0
+	return p != nil && p.ids.has(id)
 }
 
 // addUnreleased adds a packet identifier, which waits for PUBREL from now on.
@@ -72,7 +76,7 @@ func (m *Machine) addUnreleased(s *session, id uint16) {
 		p = &page{session: s, number: number}
 		s.unreleased[number] = p
 	}
-	word, mask := p.bit(id)
+	word, mask := p.ids.bit(id)
 	*word |= mask
 	m.changes.revive(p)
 }
@@ -82,7 +86,7 @@ func (m *Machine) release(s *session, id uint16) Outcome {
 		return Unknown
 	}
 	p := s.unreleased[byte(id>>8)]
-	word, mask := p.bit(id)
+	word, mask := p.ids.bit(id)
 	*word &^= mask
 	m.changes.touch(p)
 	if p.deleted = p.empty(); p.deleted { // an empty page is kept for reuse until the next Flush
@@ -96,6 +100,36 @@ func (s *session) forgetPage(p *page) {
 	if delete(s.unreleased, p.number); len(s.unreleased) == 2*freePages {
 		s.unreleased = maps.Collect(maps.All(s.unreleased))
 	}
+}
+
+// PacketIDs is a set of packet identifiers, with the same layout as a session's pages. Nil is empty.
+type PacketIDs map[byte]*pageBits
+
+// Has reports whether the identifier is in the set.
+func (ids PacketIDs) Has(id uint16) bool {
+	p := ids[byte(id>>8)]
+	return p != nil && p.has(id)
+}
+
+// Remove removes the identifier, if it is in the set.
+func (ids PacketIDs) Remove(id uint16) {
+	if p := ids[byte(id>>8)]; p != nil {
+		word, mask := p.bit(id)
+		*word &^= mask
+	}
+}
+
+// copyUnreleased returns the packet identifiers that wait for PUBREL, or nil if there are none.
+func (s *session) copyUnreleased() PacketIDs {
+	if s.pages == 0 {
+		return nil
+	}
+
+	ids := make(PacketIDs, len(s.unreleased))
+	for number, p := range s.unreleased {
+		ids[number] = new(p.ids)
+	}
+	return ids
 }
 
 // unreleasedIDs lists the packet identifiers that wait for PUBREL, ascending.

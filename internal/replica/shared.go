@@ -46,6 +46,7 @@ func (all *groups) join(h *storedSubscription) {
 		all.filters.Subscribe(filter, g, struct{}{})
 	}
 	g.members = append(g.members, h)
+	h.session.memberships++
 	if h.session.connected {
 		g.markOnline(h)
 	}
@@ -70,6 +71,9 @@ func (g *group) markOffline(h *storedSubscription) {
 
 // eachMembership calls f for each shared subscription of a session.
 func (all *groups) eachMembership(s *session, f func(*group, *storedSubscription)) {
+	if s.memberships == 0 {
+		return
+	}
 	for _, h := range s.subscriptions {
 		if h.joined > 0 {
 			f(all.byName[h.filter], h)
@@ -83,6 +87,7 @@ func (all *groups) leave(h *storedSubscription) {
 	index, _ := searchJoined(g.members, h.joined)
 	g.markOffline(h)
 	g.members = shrunk(slices.Delete(g.members, index, index+1))
+	h.session.memberships--
 	if index < g.next {
 		g.next--
 	}
@@ -183,13 +188,17 @@ func (m *Machine) sendToMember(g *group, b *body, least int, res *Result) bool {
 }
 
 // shares reports whether the session has a shared subscription, or unfinished deliveries from one.
-func (s *session) shares() bool {
-	for filter := range s.subscriptions {
-		if shared(filter) {
+func (s *session) shares() bool { return s.memberships > 0 || s.queue.shared > 0 }
+
+// hasTaker reports whether a queue has a delivery at QoS 1 from a shared subscription that has a
+// connected member.
+func (all *groups) hasTaker(q *queue) bool {
+	for name := range q.movable {
+		if g := all.byName[name]; g != nil && len(g.online) > 0 {
 			return true
 		}
 	}
-	return len(s.queue.fromGroups()) > 0
+	return false
 }
 
 // reassignShared moves a disconnected session's QoS 1 deliveries from shared subscriptions to other members. Only connected members get
@@ -200,7 +209,10 @@ func (m *Machine) reassignShared(s *session, res *Result) {
 	least, ends := able, s.expiry == 0
 	if ends {
 		least = waiting
+	} else if !m.groups.hasTaker(&s.queue) {
+		return
 	}
+
 	m.groups.reassigning = s.account
 	defer func() { m.groups.reassigning = nil }()
 	q := &s.queue

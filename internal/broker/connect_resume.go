@@ -1,0 +1,144 @@
+package broker
+
+import (
+	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// The deliveries that wait in a resumed session are read from the state machine one window at a
+// time. A placeholder in the client's queue stands for the unread ones. New messages are queued
+// behind it, so everything stays in order, also jobs and messages at QoS 0.
+
+// The sizes of the windows, in deliveries. The first one is written together with CONNACK.
+const (
+	firstWindow = writeBatch
+	laterWindow = 1024
+)
+
+// resumption is what earlier connections of a persistent session have left unfinished.
+type resumption struct {
+	client     *client
+	unreleased replica.PacketIDs // the client's publishes that wait for PUBREL; owned by the reader
+	unread     int               // how many deliveries are not queued yet; guarded by outbox.mu
+
+	// The apply goroutine owns these fields.
+	next, end uint64                 // the unread deliveries have numbers from next to end-1
+	offered   uint64                 // see replica.Session
+	paused    []replica.PausedReplay // those that have no placeholder in the queue yet
+}
+
+// resume prepares a client for its persistent session, if it has one, and returns its initial queue.
+func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[outgoing] {
+	if stored == nil || !stored.Present {
+		return nil
+	}
+
+	// The state machine may already have applied later transactions of this batch. None of them
+	// comes from this connection, but one may have ended it.
+	state := d.machine.Resumption(c.id)
+	c.checkDeliveries.Store(true)
+	c.wantsSenders.Store(state.Senders)
+	if stored.Waiting == 0 && len(stored.Paused) == 0 && state.Unreleased == nil {
+		return nil
+	}
+
+	r := &resumption{
+		client:     c,
+		unreleased: state.Unreleased,
+		unread:     stored.Waiting,
+		end:        stored.Next,
+		offered:    stored.Offered,
+		paused:     stored.Paused,
+	}
+	c.resumed = r
+
+	w, current := r.window(firstWindow)
+	if !current {
+		return []session.Entry[outgoing]{r.mark()}
+	}
+	r.unread -= len(w.Deliveries)
+	return r.advance(w)
+}
+
+// window returns the next unread deliveries, or false if the state machine has ended the connection.
+func (r *resumption) window(count int) (replica.Window, bool) {
+	c := r.client
+	return c.broker.machine.Window(c.routes.name, r.next, r.end, count)
+}
+
+// mark returns the placeholder for the unread deliveries.
+func (r *resumption) mark() session.Entry[outgoing] {
+	e := (&replay{resumes: true}).mark()
+	e.Free = true
+	return e
+}
+
+// reached runs on the apply goroutine when the writer has reached the placeholder.
+func (r *resumption) reached() {
+	// No later message may overtake the unread ones, even if these can no longer be read.
+	o := &r.client.outbox
+	o.whileConnected(func() { o.session.Pause() })
+
+	if w, current := r.window(laterWindow); current {
+		r.queue(w)
+	}
+}
+
+// queue puts a window at the front of the client's queue.
+func (r *resumption) queue(w replica.Window) {
+	entries := r.advance(w)
+
+	o := &r.client.outbox
+	o.whileConnected(func() {
+		r.unread -= len(w.Deliveries)
+		o.session.Prepend(entries)
+		o.wakeWriter()
+	})
+}
+
+// advance moves past a window and returns its queue entries. They end with the placeholder if more
+// deliveries are unread.
+func (r *resumption) advance(w replica.Window) []session.Entry[outgoing] {
+	c := r.client
+	now := c.broker.elapsed()
+	entries := make([]session.Entry[outgoing], 0, len(w.Deliveries)+1)
+
+	for _, u := range w.Deliveries {
+		entries = r.appendPaused(entries, u.Number)
+
+		e := c.broker.deliveryEntry(c, u.Delivery, now)
+		e.Free = true
+		e.Again = u.Number < r.offered
+		e.Received = u.Received
+		if c.shouldQueue(&e, u.Position.Index) {
+			traceQueued(&e)
+			entries = append(entries, e)
+		}
+	}
+
+	// The retained messages of these replays get numbers below w.Next, so no window repeats them.
+	entries = r.appendPaused(entries, w.Next)
+	r.next = w.Next
+	if r.next < r.end {
+		entries = append(entries, r.mark())
+	}
+	return entries
+}
+
+// appendPaused appends the placeholders of the paused replays that precede a delivery number.
+func (r *resumption) appendPaused(entries []session.Entry[outgoing], number uint64) []session.Entry[outgoing] {
+	for len(r.paused) > 0 && r.paused[0].Number <= number {
+		entries = append(entries, pausedMark(r.paused[0].Index))
+		r.paused = r.paused[1:]
+	}
+	return entries
+}
+
+// unread returns how many deliveries of a resumed session are not queued yet. The caller holds mu,
+// and the client is connected.
+func (o *outbox) unread() int {
+	if o.client.resumed == nil {
+		return 0
+	}
+	return o.client.resumed.unread
+}

@@ -1,0 +1,96 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+// Every node applies a Connect, but only the client's node needs the contents of the session. So
+// the Connected effect has counters, and that node reads the rest with Resumption and Window.
+
+// resume returns the state of a persistent session for its new connection, which may send all
+// queued deliveries from now on.
+func (m *Machine) resume(s *session, present bool) *Session {
+	m.expireQueue(s)
+	offered := s.queue.offer()
+
+	resumed := &Session{
+		CreatedAt: s.createdAt,
+		Present:   present,
+		Next:      s.queue.next,
+		Offered:   offered,
+		Waiting:   s.queue.live,
+		Reads:     s.bookmark != nil,
+		Paused:    s.pauses(),
+	}
+	if m.level < level.ShortResumes {
+		resumed.Unfinished = s.queue.window(0, s.queue.next, s.queue.live).Deliveries
+		resumed.Unreleased = s.unreleasedIDs()
+	}
+	return resumed
+}
+
+// Resumption is what a node needs to serve a resumed session, besides the Session and the queue.
+// It belongs to the caller.
+type Resumption struct {
+	Senders        bool      // a subscription asks for senders
+	Unreleased     PacketIDs // the client's publishes at QoS 2 that wait for PUBREL; nil if there are none
+	HistoryFilters []string  // the filters of the subscriptions that began in the history
+}
+
+// Resumption describes the session of a client. It returns the zero value if there is none.
+func (m *Machine) Resumption(client string) Resumption {
+	s := m.sessions.byClient[client]
+	if s == nil {
+		return Resumption{}
+	}
+
+	r := Resumption{Senders: s.asksForSenders(), Unreleased: s.copyUnreleased()}
+	if b := s.bookmark; b != nil {
+		r.HistoryFilters = slices.Clone(b.live)
+		for _, one := range b.reading {
+			r.HistoryFilters = append(r.HistoryFilters, one.Filter)
+		}
+	}
+	return r
+}
+
+// Window is a part of a session's queue. Its messages are shared with the state, not copied.
+type Window struct {
+	Deliveries []Unfinished // oldest first
+	// Next is the number of the first delivery that did not fit, or else the end of the range. It is
+	// never one of the numbers that a PausedReplay has reserved.
+	Next uint64
+}
+
+// Window returns up to count unfinished deliveries of a connection's session, with numbers from
+// first to end-1. It returns false if the connection has ended.
+//
+// While the connection lasts, only its own commands change the deliveries below Session.Next. So
+// it does not matter how long after the Connect they are read.
+func (m *Machine) Window(conn Conn, first, end uint64, count int) (Window, bool) {
+	s := m.members.nodes[conn.Node].connections[conn.Number]
+	if s == nil || s.conn != conn {
+		return Window{}, false
+	}
+	return s.queue.window(first, end, count), true
+}
+
+func (q *queue) window(first, end uint64, count int) Window {
+	count = min(count, q.live)
+	w := Window{Deliveries: make([]Unfinished, 0, count), Next: end}
+	deliveries := make([]Delivery, count) // one allocation for all
+
+	for number, p := range q.from(first) {
+		if number >= end || len(w.Deliveries) == count {
+			w.Next = min(number, end)
+			break
+		}
+
+		d := &deliveries[len(w.Deliveries)]
+		*d = *p.delivery(number)
+		w.Deliveries = append(w.Deliveries, Unfinished{Delivery: d, Received: p.received})
+	}
+	return w
+}
