@@ -79,7 +79,7 @@ func TestShuffled(t *testing.T) {
 }
 
 // TestParentsFirst shows that no event is ordered before one of its parents, or twice, and that every round has a
-// supermajority of judges.
+// supermajority of judges if nobody forks.
 func TestParentsFirst(t *testing.T) {
 	const n = 5
 	ordered := map[event.ID]bool{}

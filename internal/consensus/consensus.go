@@ -29,9 +29,13 @@ const leastCoinPeriod = 3
 // NegInf is the round −∞, given to events that take no part in elections (docs/internals/consensus.md, section Rounds).
 const NegInf int64 = math.MinInt64
 
-// ErrJudges is returned by [Engine.Err] if a round has fewer judges than a supermajority. The engine then stops
-// ordering. This should not happen with at most f faulty members; docs/internals/consensus.md, section Fame, has the details.
-var ErrJudges = errors.New("a round has fewer judges than a supermajority")
+// MaxTime is where chained times (see [Ordered]) stop, so that no flood of transactions makes them
+// overflow. It is in the year 2116.
+const MaxTime = 1 << 62
+
+// ErrJudges is returned by [Engine.Err] if a round has no judge. The engine then stops ordering.
+// That takes more than f faulty members: see docs/internals/consensus.md, section Judges.
+var ErrJudges = errors.New("a round has no judge: a third of the members or more are faulty or have lost events")
 
 // Config configures an engine. It must be the same on all members. Members is required; other fields that are zero have
 // their defaults.
@@ -72,7 +76,7 @@ type Round struct {
 type Ordered struct {
 	Event *event.Event
 	// Time is the chained time of the first transaction, in ns since 1970; transaction i has
-	// Time + i·1000. It increases strictly, so a flood of transactions pushes it ahead of all clocks.
+	// Time + i·1000. A flood of transactions pushes it ahead of all clocks, up to MaxTime.
 	Time int64
 	// Median is the event's time before chaining. It is never ahead of all correct members' clocks,
 	// but may be below the Median of an event of an earlier round.

@@ -151,11 +151,13 @@ func (e *Engine) vote(h handle) {
 		c := &l.candidates[i]
 		switch {
 		case c.fame != undecided:
+			continue
 		case distance == 1:
 			c.yes.set(v.voter, e.firstVote(h, c.vertex))
 		default:
 			e.voteByTally(v, c, distance)
 		}
+		e.observeVote(v, c, distance)
 	}
 }
 
@@ -209,7 +211,7 @@ func (e *Engine) findElectors(h handle) {
 
 // firstVote returns the vote of h, a witness of the round after the candidate's: YES if h sees the candidate. But if the firstWitness of h
 // (see findElectors) strongly sees a witness of the candidate's creator, the vote is YES only if that witness is the candidate, whichever
-// branch h sees. Otherwise a single member that forks could leave a round with fewer judges than a supermajority.
+// branch h sees. Otherwise a single member that forks could more easily leave a round with few judges.
 func (e *Engine) firstVote(h, candidate handle) bool {
 	opener, m := e.vertices[h].firstWitness, e.vertices[candidate].creator
 	if w := e.row(opener, stronglySee)[m]; w != 0 {

@@ -276,9 +276,10 @@ func TestPreviewCounts(t *testing.T) {
 // counter is an Observer that counts what is strongly seen.
 type counter struct{ seen int }
 
-func (c *counter) StronglySeen(uint64, int64, *event.Event) { c.seen++ }
-func (c *counter) Tally(*event.Event, int)                  {}
-func (c *counter) Fame(uint64, *event.Event, bool, int64)   {}
+func (c *counter) StronglySeen(uint64, int64, *event.Event)          { c.seen++ }
+func (c *counter) Vote(_ uint64, _, _ *event.Event, _ bool, _ int64) {}
+func (c *counter) Tally(*event.Event, int)                           {}
+func (c *counter) Fame(uint64, *event.Event, bool, int64)            {}
 
 // TestPreviewIsNotObserved shows that the Observer is not told what a previewed event would strongly see.
 func TestPreviewIsNotObserved(t *testing.T) {

@@ -15,7 +15,13 @@ const (
 	RecomputeSparesAllJudges          // the judges' rounds are not recomputed after a round is decided
 	TwoThirdsNotMore                  // a supermajority is at least 2n/3 instead of more than 2n/3
 	UnanimousButOne                   // decideUnanimous decides although one member's first vote is missing or differs
+	QuorumOfJudges                    // ordering stops at a round with fewer judges than a supermajority
 )
+
+// stopsBelowQuorum implements QuorumOfJudges.
+func (e *Engine) stopsBelowQuorum(judges []handle) bool {
+	return MutationsBuilt && e.cfg.Mutation == QuorumOfJudges && len(judges) < e.quorum
+}
 
 // skipsRecompute implements RecomputeSparesAllJudges. A restored engine always recomputes, because it has no earlier values.
 func (e *Engine) skipsRecompute(v *vertex) bool {

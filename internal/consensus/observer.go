@@ -10,6 +10,9 @@ type Observer interface {
 	StronglySeen(pending uint64, round int64, witness *event.Event)
 	// Tally is called when a voter counts the votes of the previous round's witnesses (its electors).
 	Tally(voter *event.Event, electors int)
+	// Vote is called for each vote on an undecided candidate. Distance is the voter's round minus
+	// the pending round. A vote on a candidate that is inserted later is NO, and is not reported.
+	Vote(pending uint64, voter, candidate *event.Event, yes bool, distance int64)
 	// Fame is called when it is decided whether a witness of the pending round is famous. Distance is the deciding voter's round minus the
 	// pending round, or 0 if no vote was needed, as for a candidate that was inserted too late to be famous.
 	Fame(pending uint64, candidate *event.Event, famous bool, distance int64)
@@ -26,6 +29,12 @@ func (e *Engine) observeStrong(h, w handle) {
 func (e *Engine) observeTally(voter handle) {
 	if o := e.cfg.Observer; o != nil {
 		o.Tally(e.vertices[voter].event, len(e.scratch.voters))
+	}
+}
+
+func (e *Engine) observeVote(v *vertex, c *candidate, distance int64) {
+	if o := e.cfg.Observer; o != nil {
+		o.Vote(e.pending, v.event, e.vertices[c.vertex].event, c.yes.has(v.voter), distance)
 	}
 }
 

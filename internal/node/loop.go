@@ -13,6 +13,7 @@ import (
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/fair"
+	"github.com/foxmq/foxmq/internal/util/logging"
 )
 
 // loop is the goroutine that owns the driver. It sleeps until there is input, gives all of it to the driver, and then handles the
@@ -51,6 +52,8 @@ type loop struct {
 	lost          bool   // the last log line said that the node is too far behind for gossip to catch it up
 	quorum        bool   // the last log line said that there is a quorum
 	forked        []bool // by slot: it was logged that this member signed two events with one number
+
+	fewJudges logging.Budget // limits the warnings of logFewJudges
 }
 
 func newLoop(n *Node, t Transport) *loop {
@@ -222,6 +225,7 @@ func (l *loop) handleReady() {
 		return
 	}
 	l.node.graph.Record(l.driver.Engine(), r.Persist, r.Ordered)
+	l.logFewJudges(r.Ordered)
 	lost := l.send(r.Send)
 	l.node.feed.Add(r.Persist)
 	l.node.backlog.Put(applier.Stages(&r, l.segment))

@@ -1,9 +1,13 @@
 package node
 
 import (
+	"time"
+
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
 
@@ -75,6 +79,24 @@ func (l *loop) logForks(s *driver.Status) {
 			l.forked[i] = true
 			l.node.cfg.Logger.Warn("equivocation: member signed two events with one sequence number",
 				l.node.memberField(i))
+		}
+	}
+}
+
+// logFewJudges warns of rounds with fewer judges than a supermajority. A faulty member may cause
+// many, so it logs one a minute.
+func (l *loop) logFewJudges(rounds []consensus.Round) {
+	quorum := event.Members(len(l.node.cfg.Keys)).Quorum()
+	for i := range rounds {
+		r := &rounds[i]
+		if len(r.Judges) >= quorum {
+			continue
+		}
+
+		leftOut, ok := l.fewJudges.Spend(time.Now(), 1, time.Minute)
+		if ok {
+			l.node.cfg.Logger.Warn("a round has few judges because a member forked; its times may lag",
+				zap.Uint64("round", r.Number), zap.Int("judges", len(r.Judges)), zap.Int("left_out", leftOut))
 		}
 	}
 }

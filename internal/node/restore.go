@@ -162,6 +162,7 @@ func (n *Node) replay(ctx context.Context, l *loop, a *applier.Applier) (events 
 		n.feed.Add(batch)
 		l.driver.Replay(batch, n.cfg.Now())
 		r := l.driver.Ready()
+		l.logFewJudges(r.Ordered)
 		for _, s := range applier.Stages(&r, 0) {
 			if !n.ended() && (!n.outdated() || s.Number <= n.notes.Links[n.epoch].Round()) { // later rounds are not carried into the next epoch
 				a.Replay(&s)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus"
@@ -34,6 +35,9 @@ type checker struct {
 	at        int64             // when the last round was first decided
 	decided   []consensus.Round // each round, as the first correct node decided it
 	sequences [][]sequence      // the state after each round
+
+	latest map[int]*eventInfo // by member: its last event that was added to events
+	forked bool               // the events of some member are not one chain
 }
 
 // eventKey identifies an event of a member that does not fork.
@@ -46,7 +50,7 @@ type eventKey struct {
 type eventInfo struct {
 	event   *event.Event
 	parents []*eventInfo // the parents that match the event's claims
-	acked   []int64      // by correct member: the time of its first event that descends from this one; 0 if none
+	acked   []int64      // by correct member: the time of its first event that descends from this one; −1 if none
 	ordered bool
 	stale   bool
 }
@@ -68,6 +72,7 @@ func newChecker(w *World) *checker {
 		common:  newState(w.sc.Members),
 		rng:     rand.New(rand.NewPCG(w.sc.Seed, 5)),
 		events:  make(map[event.ID]*eventInfo),
+		latest:  make(map[int]*eventInfo),
 		sent:    make(map[eventKey]event.ID),
 		strong:  make(map[witnessKey]event.ID),
 		fame:    make(map[ballot]bool),
@@ -202,7 +207,7 @@ func (c *checker) checkNoFork(e *event.Event) {
 }
 
 func (c *checker) learn(e *event.Event) *eventInfo {
-	f := &eventInfo{event: e, acked: make([]int64, c.w.sc.Members)}
+	f := &eventInfo{event: e, acked: slices.Repeat([]int64{-1}, c.w.sc.Members)}
 	for i := range e.Parents {
 		claim, p := &e.Parents[i], c.events[e.Parents[i].ID]
 		// Only faulty members make false claims, or events that are not later than their previous one.
@@ -211,12 +216,17 @@ func (c *checker) learn(e *event.Event) *eventInfo {
 		}
 	}
 	c.events[e.ID()] = f
+
+	if before := c.latest[e.Creator]; before != nil && !slices.Contains(f.parents, before) {
+		c.forked = true
+	}
+	c.latest[e.Creator] = f
 	return f
 }
 
 // acknowledge records that an event of a correct member descends from f and its ancestors. The argument stamp is that event's time.
 func (c *checker) acknowledge(f *eventInfo, member int, stamp int64) {
-	if f.acked[member] == 0 {
+	if f.acked[member] < 0 {
 		f.acked[member] = stamp
 		for _, p := range f.parents {
 			c.acknowledge(p, member, stamp)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
 // order compares a round that a node has decided with the common log (the order that all correct nodes must agree on), or appends it if
@@ -42,9 +43,9 @@ func (c *checker) extend(r *consensus.Round) {
 	}
 	c.at = c.w.now
 	c.decided = append(c.decided, *r)
-	c.judges(r)
+	correctJudges := c.judges(r)
 	for i := range r.Events {
-		c.orderEvent(r.Number, &r.Events[i])
+		c.orderEvent(r.Number, &r.Events[i], correctJudges)
 	}
 	c.takeEffect(r)
 }
@@ -57,26 +58,35 @@ func agree(a, b consensus.Round) bool {
 		})
 }
 
-func (c *checker) judges(r *consensus.Round) {
+// judges checks the judges of a round, and returns how many of them are of correct members.
+func (c *checker) judges(r *consensus.Round) (correct int) {
 	var creators []int
 	for _, id := range r.Judges {
 		f := c.events[id]
 		if f == nil {
 			c.fail(EnoughJudges, "round %d has a judge that no correct node has inserted", r.Number)
-			return
+			return 0
 		}
 		if slices.Contains(creators, f.event.Creator) {
 			c.fail(EnoughJudges, "round %d has two judges created by member %d", r.Number, f.event.Creator)
 		}
 		creators = append(creators, f.event.Creator)
+		if f.event.Creator >= c.w.sc.liars() {
+			correct++
+		}
 	}
-	if len(creators) < quorum(c.w.sc.Members) {
-		c.fail(EnoughJudges, "round %d has only %d judges", r.Number, len(creators))
+
+	if correct < graphtest.LeastCorrectJudges(c.w.sc.Members) {
+		c.fail(EnoughJudges, "round %d has only %d correct judges", r.Number, correct)
 	}
+	if (!c.forked || c.w.sc.liars() == 0) && len(creators) < quorum(c.w.sc.Members) {
+		c.fail(EnoughJudges, "round %d has only %d judges, although no liar has forked", r.Number, len(creators))
+	}
+	return correct
 }
 
 // orderEvent checks an event that is added to the common log.
-func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
+func (c *checker) orderEvent(round uint64, o *consensus.Ordered, correctJudges int) {
 	f := c.events[o.Event.ID()]
 	switch {
 	case f == nil:
@@ -96,7 +106,10 @@ func (c *checker) orderEvent(round uint64, o *consensus.Ordered) {
 	if o.Time <= c.last {
 		c.fail(TimesIncrease, "round %d: consensus time %d follows %d", round, o.Time, c.last)
 	}
-	c.timeInRange(f, o.Time)
+	if o.Time != max(o.Median, c.last+1000) {
+		c.fail(TimeInRange, "round %d: time %d follows %d, but the median is %d", round, o.Time, c.last, o.Median)
+	}
+	c.timeInRange(f, o.Median, correctJudges)
 	c.last = o.Time + int64(max(0, o.Event.Transactions()-1))*1000
 	id := o.Event.ID()
 	c.w.addToTrace('o', int(round), 0, id[:])
@@ -110,21 +123,22 @@ func (c *checker) ancientAfter(round uint64) uint64 {
 	return c.decided[round-1].Ancient
 }
 
-// timeInRange checks that an event's consensus time lies within the times at which correct nodes first created a descendant of it, unless
-// the time was raised to follow the previous transaction. The check is skipped if nodes may lose their own events, because such a node
-// creates a first descendant again later.
-func (c *checker) timeInRange(f *eventInfo, t int64) {
+// timeInRange checks that an event's median lies within the times at which correct nodes first
+// created a descendant of it. With at most f correct judges it may be lower. The check is skipped
+// if nodes may lose their own events, because such a node creates a first descendant again later.
+func (c *checker) timeInRange(f *eventInfo, median int64, correctJudges int) {
 	if c.w.sc.forgets() {
 		return
 	}
 	lo, hi := int64(math.MaxInt64), int64(0)
 	for _, a := range f.acked {
-		if a > 0 {
+		if a >= 0 {
 			lo, hi = min(lo, a), max(hi, a)
 		}
 	}
-	if t < lo || t > max(hi, c.last+1000) {
-		c.fail(TimeInRange, "event %v has time %d; correct nodes got it from %d to %d; previous time %d", f.event.ID(), t, lo, hi, c.last)
+	if median > hi || median < lo && correctJudges > event.Members(c.w.sc.Members).Faulty() {
+		c.fail(TimeInRange, "event %v has the median %d; correct nodes got it from %d to %d",
+			f.event.ID(), median, lo, hi)
 	}
 }
 

@@ -116,6 +116,9 @@ func (o observer) Tally(voter *event.Event, electors int) {
 	}
 }
 
+// Vote implements consensus.Observer. No invariant is about a single vote.
+func (observer) Vote(_ uint64, _, _ *event.Event, _ bool, _ int64) {}
+
 // Fame implements consensus.Observer.
 func (o observer) Fame(pending uint64, candidate *event.Event, famous bool, distance int64) {
 	if !o.h.correct {

@@ -41,7 +41,7 @@ func TestCheckBeginning(t *testing.T) {
 // A later epoch starts with n−f members and without waiting. Rounds, times and incarnations continue from the earlier epoch,
 // and a log written since then replays on top of the first snapshot.
 func TestEpochBegins(t *testing.T) {
-	const epoch, round, time = 3, 77, int64(5e18)
+	const epoch, round, time = 3, 77, int64(4e18)
 	c := newCluster(Config{Members: 4, Epoch: epoch, Durable: true}, 10*ms)
 	restore := func(n *node, cfg Config) {
 		var err error

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // View is the part of a node's consensus engine that is needed to generate a graph. Correct members give their events the result of
@@ -28,7 +29,7 @@ type Graph struct {
 	Members    int
 	CoinPeriod int
 	RoundsKept int
-	Faulty     int            // number of members that fork or create invalid events
+	Faulty     []int          // the members that fork or create invalid events
 	Events     []*event.Event // in an order in which a node may insert them
 }
 
@@ -40,12 +41,19 @@ func Random(seed uint64, open Open) *Graph {
 	w.run()
 	return &Graph{
 		Seed: seed, Kind: p.kind, Members: p.members, CoinPeriod: p.coinPeriod, RoundsKept: p.roundsKept,
-		Faulty: p.faulty, Events: w.order,
+		Faulty: container.Indexes(p.members, func(m int) bool { return w.nodes[m].faulty }), Events: w.order,
 	}
 }
 
 // Sound reports whether at most f members are faulty, so that all guarantees of consensus hold.
-func (g *Graph) Sound() bool { return g.Faulty <= (g.Members-1)/3 }
+func (g *Graph) Sound() bool { return len(g.Faulty) <= (g.Members-1)/3 }
+
+// LeastCorrectJudges returns how many judges of correct members each round of a sound graph has at
+// least. docs/internals/consensus.md, section Judges, has the proof.
+func LeastCorrectJudges(members int) int {
+	q, f := event.Members(members).Quorum(), event.Members(members).Faulty()
+	return min(q-f, 2*q-members-f+1)
+}
 
 // Shuffle inserts the graph's events into a view in another order, each up to disorder positions late, and returns the
 // rounds that it decides.

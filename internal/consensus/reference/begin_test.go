@@ -48,7 +48,7 @@ func TestABeginningIsAnEmptyGraph(t *testing.T) {
 			return err
 		}
 		second, err := playFrom(later(g, before), consensus.Snapshot{Round: before, Time: 1e9})
-		if err != nil || g.Faulty > 0 { // of two events of a fork the one with the lower ID may be a judge
+		if err != nil || len(g.Faulty) > 0 { // of two events of a fork the one with the lower ID may be a judge
 			return err
 		}
 		if len(first) != len(second) {

@@ -1,6 +1,7 @@
 package reference_test
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 
@@ -21,12 +22,14 @@ func FuzzGraphFromBytes(f *testing.F) {
 // faulty members all guarantees must hold; with more, the two must still agree.
 func checkAll(t *testing.T, g *graphtest.Graph) {
 	t.Helper()
-	equal := func(g *graphtest.Graph) error { return compare(g, consensus.NoMutation) }
-	for _, check := range []func(*graphtest.Graph) error{equal, anyOrderGivesOneLog, restoredGoesOnAlike} {
-		if err := check(g); err != nil {
-			t.Errorf("%d members, %d of them liars: %v", g.Members, g.Faulty, err)
-		}
+	if err := violations(g); err != nil {
+		t.Errorf("%d members, %d of them liars: %v", g.Members, len(g.Faulty), err)
 	}
+}
+
+// violations returns what the checks of checkAll find.
+func violations(g *graphtest.Graph) error {
+	return errors.Join(compare(g, consensus.NoMutation), anyOrderGivesOneLog(g), restoredGoesOnAlike(g))
 }
 
 // TestBytesReachEverything makes sure that something happens in graphs from bytes.
@@ -92,9 +95,9 @@ type tally struct {
 func (y *tally) count(g *graphtest.Graph) {
 	y.graphs++
 	y.events += len(g.Events)
-	if g.Faulty > 0 && g.Sound() {
+	if len(g.Faulty) > 0 && g.Sound() {
 		y.sound++
-	} else if g.Faulty > 0 {
+	} else if len(g.Faulty) > 0 {
 		y.unsound++
 	}
 	oracle := reference.New(g.Members, g.CoinPeriod, g.RoundsKept)

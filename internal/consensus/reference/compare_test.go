@@ -47,7 +47,7 @@ func newPair(g *graphtest.Graph, m consensus.Mutation) *pair {
 			Members: g.Members, CoinPeriod: g.CoinPeriod, RoundsKept: g.RoundsKept, Mutation: m,
 		}),
 		slow:   reference.New(g.Members, g.CoinPeriod, g.RoundsKept),
-		ledger: newLedger(g.Members),
+		ledger: newLedger(g),
 	}
 	if g.Sound() {
 		p.slow.Check()

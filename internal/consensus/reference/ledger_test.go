@@ -2,47 +2,73 @@ package reference_test
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/consensus/graphtest"
 )
 
 // ledger follows one node's decided rounds and checks what must hold of them, whatever the definitions say.
 type ledger struct {
-	members int
+	graph   *graphtest.Graph
 	last    int64 // time of the last transaction
 	ancient uint64
 	rounds  uint64
 	ordered map[event.ID]*event.Event
 	stale   map[event.ID]bool
 	claims  map[event.ID][]*event.Event // by parent, the ordered events that claim it
-	creator map[event.ID]int            // of every event inserted
+	known   map[event.ID]*knownEvent    // every event inserted
 }
 
-func newLedger(members int) *ledger {
+// knownEvent is an inserted event.
+type knownEvent struct {
+	*event.Event
+	had map[int]int64 // by member: the time of its first event that descends from this one
+}
+
+func newLedger(g *graphtest.Graph) *ledger {
 	return &ledger{
-		members: members, ordered: map[event.ID]*event.Event{}, stale: map[event.ID]bool{},
-		claims: map[event.ID][]*event.Event{}, creator: map[event.ID]int{},
+		graph: g, ordered: map[event.ID]*event.Event{}, stale: map[event.ID]bool{},
+		claims: map[event.ID][]*event.Event{}, known: map[event.ID]*knownEvent{},
 	}
 }
 
 // know notes an inserted event.
-func (l *ledger) know(ev *event.Event) { l.creator[ev.ID()] = ev.Creator }
+func (l *ledger) know(ev *event.Event) {
+	if l.known[ev.ID()] == nil {
+		l.known[ev.ID()] = &knownEvent{ev, map[int]int64{}}
+		l.noteHad(l.known[ev.ID()], ev)
+	}
+}
+
+// noteHad notes that the creator of a descendant of x has x and its ancestors.
+func (l *ledger) noteHad(x *knownEvent, descendant *event.Event) {
+	if _, had := x.had[descendant.Creator]; had {
+		return
+	}
+	x.had[descendant.Creator] = descendant.Time
+	for _, claim := range x.Parents {
+		if p := l.known[claim.ID]; p != nil && truly(x.Event, p.Event) {
+			l.noteHad(p, descendant)
+		}
+	}
+}
 
 func (l *ledger) add(r consensus.Round) error {
 	l.rounds++
 	switch {
 	case r.Number != l.rounds:
 		return fmt.Errorf("rounds are decided in order: %d after %d", r.Number, l.rounds-1)
-	case len(r.Judges) < 2*l.members/3+1:
-		return fmt.Errorf("≥ q judges a round: round %d has %d", r.Number, len(r.Judges))
+	case len(l.graph.Faulty) == 0 && len(r.Judges) < 2*l.graph.Members/3+1:
+		return fmt.Errorf("≥ q judges a round without forks: round %d has %d", r.Number, len(r.Judges))
 	case r.Ancient < l.ancient:
 		return fmt.Errorf("the ancient threshold only rises: from %d to %d", l.ancient, r.Ancient)
 	}
 	l.ancient = r.Ancient
 	creators := map[int]bool{}
 	for _, j := range r.Judges {
-		if c := l.creator[j]; creators[c] {
+		if c := l.known[j].Creator; creators[c] {
 			return fmt.Errorf("one judge a creator: round %d has two of %d", r.Number, c)
 		} else {
 			creators[c] = true
@@ -58,6 +84,35 @@ func (l *ledger) add(r consensus.Round) error {
 			return fmt.Errorf("a stale event is ordered nowhere: %s", ev.ID())
 		}
 		l.stale[ev.ID()] = true
+	}
+	if !l.graph.Sound() {
+		return nil
+	}
+	return l.checkCorrectJudges(r)
+}
+
+// checkCorrectJudges checks that the round has enough correct judges, and that their times bound
+// the medians.
+func (l *ledger) checkCorrectJudges(r consensus.Round) error {
+	var correct []int
+	for _, id := range r.Judges {
+		if m := l.known[id].Creator; !slices.Contains(l.graph.Faulty, m) {
+			correct = append(correct, m)
+		}
+	}
+	if len(correct) < graphtest.LeastCorrectJudges(l.graph.Members) {
+		return fmt.Errorf("enough correct judges: round %d has %d", r.Number, len(correct))
+	}
+
+	mayLag := len(correct) <= event.Members(l.graph.Members).Faulty()
+	for _, o := range r.Events {
+		var times []int64
+		for _, m := range correct {
+			times = append(times, l.known[o.Event.ID()].had[m])
+		}
+		if o.Median > slices.Max(times) || o.Median < slices.Min(times) && !mayLag {
+			return fmt.Errorf("correct times bound the median: %s has %d, they are %d", o.Event.ID(), o.Median, times)
+		}
 	}
 	return nil
 }

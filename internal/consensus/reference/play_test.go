@@ -81,9 +81,9 @@ func (p *play) end() {
 	for range p.late {
 		p.arrive()
 	}
-	for _, a := range p.authors {
+	for m, a := range p.authors {
 		if a.lied {
-			p.Faulty++
+			p.Faulty = append(p.Faulty, m)
 		}
 	}
 }

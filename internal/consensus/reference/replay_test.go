@@ -13,7 +13,7 @@ func TestAnyOrderOfArrivalGivesOneLog(t *testing.T) {
 	forEachGraph(t, graphs()/4, anyOrderGivesOneLog)
 }
 
-// anyOrderGivesOneLog checks that the rounds decided in other orders of arrival are prefixes of one log.
+// anyOrderGivesOneLog checks that other orders of arrival decide the same rounds.
 func anyOrderGivesOneLog(g *graphtest.Graph) error {
 	if !g.Sound() {
 		return nil
@@ -25,7 +25,10 @@ func anyOrderGivesOneLog(g *graphtest.Graph) error {
 	}
 	for i, disorder := range []int{3, 20, len(g.Events)} {
 		other := g.Shuffle(uint64(i), disorder, consensus.New(config(g)))
-		for k := range min(len(log), len(other)) {
+		if len(other) != len(log) {
+			return fmt.Errorf("the same events decide as many rounds: %d, in shuffle %d: %d", len(log), i, len(other))
+		}
+		for k := range log {
 			if err := sameRound(log[k], other[k]); err != nil {
 				return fmt.Errorf("any topological shuffle gives one log: shuffle %d, round %d: %w", i, log[k].Number, err)
 			}
