@@ -46,6 +46,7 @@ func (n applierNode) Watch(m *replica.Machine, results []replica.Result) {
 	}
 	n.watchDeadline(m)
 	n.watchMembers(m)
+	n.watchBudgets(m)
 	n.switcher.watchPoll(m)
 	n.handleOwnResults(results)
 }

@@ -9,6 +9,9 @@
 // before the applier, the loop first stops packing own transactions, and then stops reading mailboxes. A full mailbox blocks only that
 // peer. While the log cannot be written, the loop does nothing but retry.
 //
+// A member may cause only so much work before the others report that they have applied it. The loop sends these reports, and submits
+// again what was skipped beyond this member's own budget (budget.go).
+//
 // # Votes and checkpoints
 //
 // Every snapshotEvery rounds the members compare their states. The driver returns a snapshot of consensus as of that round. When the

@@ -145,6 +145,9 @@ func (v *levels) setLevel(to uint64) {
 		n.pool.Salt()
 		n.pool.Split()
 	}
+	if to >= level.ShortSteps {
+		n.graph.UseShortSteps()
+	}
 	_ = v.require(to) // on failure, the next checkpoint tries again
 	v.mu.Lock()
 	v.tracker.Support(to)

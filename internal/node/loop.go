@@ -30,6 +30,7 @@ type loop struct {
 	absences      liveness.Absences // how long peers have been unreachable
 	sparedUntil   []int64           // by slot: this node does not report the member as unresponsive before this time
 	founding      foundingLog
+	answer        checkAnswer
 	resubmittedAt uint64         // the value of the field newest when the pool last resubmitted its transactions
 	records       []store.Record // reused buffer for the events being written
 	logged        int            // bytes written since the last checkpoint
@@ -123,6 +124,7 @@ func (l *loop) run(ctx context.Context) error {
 func (l *loop) readInputs() {
 	now := l.node.cfg.Now()
 	l.notePause(now)
+	l.resubmitSkipped()
 	l.tick(now)
 	l.endOrphans()
 	l.resyncAfterMute(now)
@@ -141,6 +143,7 @@ func (l *loop) readInputs() {
 			}
 		}
 	}
+	l.answerCheck(now)
 	if l.node.backlog.Bytes() < applier.SoftBacklog && l.node.pool.News() {
 		l.driver.Submitted(now) // the driver may now make an event from the pool; handleReady then logs and sends it
 	}
@@ -337,7 +340,7 @@ func (l *loop) nextDue() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk
 	}
-	for _, at := range [...]int64{l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due} {
+	for _, at := range [...]int64{l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due, l.answer.goOnAt} {
 		if at != 0 && (next == 0 || at < next) {
 			next = at
 		}

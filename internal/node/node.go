@@ -99,14 +99,15 @@ type Node struct {
 	transport Transport  // set by Run before anything uses it
 	fatal     chan error // capacity 1: the error with which Run ends
 
-	connected    atomic.Int32                      // how many peers are connected
-	driverStatus atomic.Pointer[driver.Status]     // as of the loop's last iteration; nil before the first
-	waiting      atomic.Pointer[oldestTransaction] // when the pool's oldest transaction began to wait; nil: the pool is empty
-	lagging      atomic.Int64                      // when the node fell behind its peers, or the applier behind the loop; 0: no lag
-	memberStates atomic.Pointer[[]memberState]     // by slot, as of the applier's last batch; nil before the state is restored
-	lastOwn      atomic.Pointer[event.Event]       // the newest own event
-	diskErr      atomic.Pointer[string]            // why nothing can be written; nil: no problem
-	replayed     atomic.Uint64                     // last index that was replayed
+	connected    atomic.Int32                        // how many peers are connected
+	driverStatus atomic.Pointer[driver.Status]       // as of the loop's last iteration; nil before the first
+	waiting      atomic.Pointer[oldestTransaction]   // when the pool's oldest transaction began to wait; nil: the pool is empty
+	lagging      atomic.Int64                        // when the node fell behind its peers, or the applier behind the loop; 0: no lag
+	memberStates atomic.Pointer[[]memberState]       // by slot, as of the applier's last batch; nil before the state is restored
+	budgetCheck  atomic.Pointer[replica.BudgetCheck] // as of the applier's last batch; nil: none is open
+	lastOwn      atomic.Pointer[event.Event]         // the newest own event
+	diskErr      atomic.Pointer[string]              // why nothing can be written; nil: no problem
+	replayed     atomic.Uint64                       // last index that was replayed
 }
 
 // New makes a node. It does nothing before Run.
@@ -171,6 +172,8 @@ func (n *Node) Run(ctx context.Context, transport Transport, consumer Consumer) 
 	}
 	n.levels.setLevel(a.Machine().Level())
 	n.watchMembers(a.Machine())
+	n.watchBudgets(a.Machine())
+	n.pool.SetOverBudget(false) // the applier finds out with the first event
 	n.switcher.watchPoll(a.Machine())
 	if !n.Restored() {
 		consumer.Restored(a.Machine())

@@ -39,6 +39,7 @@ type Status struct {
 	OrderLatency histogram.Histogram `json:"order_latency"` // time from submitting a transaction here to applying it
 
 	StaleEvents   uint64         `json:"stale_events"`          // own events that will never be ordered
+	OverBudget    uint64         `json:"over_budget"`           // own events that were skipped, wholly or in part, for too much work
 	BadSignatures uint64         `json:"bad_signatures"`        // events and votes refused for their signature
 	Dropped       uint64         `json:"dropped"`               // events that the driver refused or dropped
 	Disputes      uint64         `json:"disputes"`              // how often a vote showed that members' states differ
@@ -81,6 +82,7 @@ type PeerStatus struct {
 	Forks         uint64        `json:"forks"`          // how often it has signed two events with one sequence number; 0 for a correct member
 	BadSignatures uint64        `json:"bad_signatures"` // events and votes from it that were refused for their signature
 	Slowed        time.Duration `json:"slowed"`         // how long it was throttled for sending useless messages or too many requests
+	OverBudget    uint64        `json:"over_budget"`    // its events that were skipped, wholly or in part, for too much work
 	Handed        uint64        `json:"handed"`         // approximate number of bytes that were sent to it at its request
 	Again         uint64        `json:"again"`          // how many of those bytes had been sent to it before
 }
@@ -118,6 +120,9 @@ func (n *Node) Status() Status {
 		s.Own, s.Unordered, s.Waiting, s.Missing = p.Own, p.Unordered, p.Waiting, p.Missing
 		s.Double, s.Peers = p.Double.Seq, n.peerStatus(p)
 	}
+	if n.member() {
+		s.OverBudget = n.applied.Skipped[n.number()].Load()
+	}
 	if n.learner() {
 		s.State = "learning"
 	} else if n.left {
@@ -135,6 +140,7 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 				Forks: p.Forks, BadSignatures: n.peers[i].bad.Load(), Slowed: time.Duration(n.peers[i].throttle.slowed.Load()),
 				Handed: p.Handed, Again: p.Again, Speaks: n.levels.supported(i), ClockAhead: offsets[i],
 				Unresponsive: p.Connected && n.unresponsive(i),
+				OverBudget:   n.applied.Skipped[n.list.Members[i].Number].Load(),
 			})
 		}
 	}

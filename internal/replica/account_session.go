@@ -21,7 +21,7 @@ func (c *Connect) BarredBy(user string) bool { return c.Bound && user != "" && u
 // Bars reports whether the CONNECT would be Refused because its client ID is reserved by another user's session (see Connect.Bound).
 func (m *Machine) Bars(c *Connect) bool {
 	old := m.sessions.byClient[c.ClientID]
-	return old != nil && c.BarredBy(old.user)
+	return old != nil && !m.hasEnded(old) && c.BarredBy(old.user)
 }
 
 // exceedsConnect checks whether a CONNECT would exceed the account's share of a limit. The argument old is the session that the CONNECT
@@ -48,6 +48,8 @@ func (m *Machine) exceedsResume(a *account, s *session) excess {
 	if s.heldBy(a) {
 		return excess{}
 	}
+	m.meter.count(s.queue.live, stepPrice)
+
 	var waiting, size int
 	for _, p := range s.queue.from(0) {
 		if !p.body.message.Direct { // direct messages are discarded when the user changes
@@ -85,12 +87,16 @@ func (m *Machine) chargeWill(s *session, bytes int) {
 
 // chargeConnection counts a connection that begins (sign 1) or ends (sign -1).
 func (m *Machine) chargeConnection(s *session, sign int) {
+	m.countConnection(s)
+
 	m.counts.Connections += sign
 	s.account.add(PoolConnections, sign)
 }
 
 // changeUser transfers a session to another user. It must be called before the session's new connection is charged.
 func (m *Machine) changeUser(s *session, user string, a *account) {
+	m.meter.count(s.queue.live, deliveryPrice)
+
 	m.discardDirect(s)
 	m.chargeSession(s, -1)
 	s.user, s.account = user, a

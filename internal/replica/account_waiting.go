@@ -112,6 +112,8 @@ func (m *Machine) exceedsJobs(a *account, b *body, n, own int) excess {
 
 // chargeJob counts a job that is added (sign 1) or removed (sign -1).
 func (m *Machine) chargeJob(j *job, sign int) {
+	m.meter.count(1, jobPrice)
+
 	b := j.body
 	m.chargeWaiting(j.lane.queue.account, b, jobOverhead, sign)
 	b.jobs += sign
@@ -120,6 +122,8 @@ func (m *Machine) chargeJob(j *job, sign int) {
 
 // chargeQueue adds a work queue and its jobs to its owner's account (sign 1), or subtracts them (sign -1).
 func (m *Machine) chargeQueue(q *workQueue, sign int) {
+	m.meter.countFilter(q.filter)
+
 	for _, l := range q.lanes() {
 		for _, j := range l.waiting {
 			m.chargeJob(j, sign)

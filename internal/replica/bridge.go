@@ -114,13 +114,17 @@ func (s *bridges) specify(b *bridge, spec *BridgeSpec) {
 }
 
 func (m *Machine) changedBridge(b *bridge) Outcome {
-	m.changes.touch(b)
+	m.meter.count(len(m.bridges.byName), deliveryPrice) // the view is made anew
+
+	m.touchBridge(b)
 	m.bridges.view = nil
 	return Applied
 }
 
 // freeBridges takes all bridges away from a member that has restarted, has left the cluster or was declared dead.
 func (m *Machine) freeBridges(member int) {
+	m.meter.count(len(m.bridges.byName), stepPrice)
+
 	for _, b := range m.bridges.byName {
 		if b.OwnedBy(member) {
 			b.Term, b.Owner = 0, 0

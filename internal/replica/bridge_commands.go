@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -75,6 +76,8 @@ type Import struct {
 }
 
 func (c *SetBridges) apply(m *Machine, _ *Result) Outcome {
+	m.meter.count(len(m.bridges.byName)+len(c.Specs), bridgePrice)
+
 	old := m.bridges.byName
 	m.bridges = bridges{byName: map[string]*bridge{}}
 	for i := range c.Specs {
@@ -156,10 +159,13 @@ func (b *Bridge) skip(to uint64, cause LossCause) {
 
 func (m *Machine) discardRetained(filter string) {
 	var found []*retainedEntry
-	m.retained.topics.Match(filter, "", func(_ string, e *retainedEntry) bool {
+	steps := math.MaxInt
+	m.retained.topics.MatchSome(filter, "", &steps, func(_ string, e *retainedEntry) bool {
 		found = append(found, e)
 		return true
 	})
+	m.meter.count(math.MaxInt-steps, deliveryPrice)
+
 	for _, e := range found {
 		m.retained.remove(e)
 	}
@@ -199,7 +205,7 @@ func (c *Import) apply(m *Machine, res *Result) Outcome {
 	}
 	if c.Source != "" {
 		b.offsets[c.Source] = c.Offset
-		m.changes.touch(b)
+		m.touchBridge(b)
 	}
 	m.deliver(&b.publisher, msg, res)
 	return Applied

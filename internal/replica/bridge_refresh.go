@@ -56,20 +56,23 @@ func (m *Machine) noteReplaced(old *retainedEntry, client string) {
 
 // rememberRemote records a message as the remote system's value.
 func (m *Machine) rememberRemote(b *bridge, theirs *Message, index uint64) {
+	m.meter.count(theirs.size(), bytePrice)
+
 	b.replaced[shortHash([]byte(theirs.Topic))] = replaced{shortHash(theirs.Payload), index}
 	if len(b.replaced) > MaxBridgeReplaced {
+		m.meter.count(len(b.replaced), recipientPrice)
 		delete(b.replaced, slices.MinFunc(slices.Collect(maps.Keys(b.replaced)), func(x, y uint64) int {
 			return cmp.Or(cmp.Compare(b.replaced[x].index, b.replaced[y].index), cmp.Compare(x, y))
 		}))
 	}
-	m.changes.touch(b)
+	m.touchBridge(b)
 }
 
 // forgetRemote forgets the remote value of a topic, because the local value equals it again.
 func (m *Machine) forgetRemote(b *bridge, name string) {
 	if before := len(b.replaced); before > 0 {
 		if delete(b.replaced, shortHash([]byte(name))); len(b.replaced) < before {
-			m.changes.touch(b)
+			m.touchBridge(b)
 		}
 	}
 }

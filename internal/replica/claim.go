@@ -215,6 +215,8 @@ func (m *Machine) chargeClaims(c *claimant, n int) {
 }
 
 func (m *Machine) addTicket(t *ticket, name string) {
+	m.meter.count(1, recordPrice)
+
 	l := m.lineOf(name)
 	if l == nil {
 		l = &line{topic: topic.HolderPrefix + name}
@@ -233,6 +235,8 @@ func (m *Machine) addTicket(t *ticket, name string) {
 
 // removeTicket removes a ticket from its line, and its claimant if that has no other.
 func (m *Machine) removeTicket(t *ticket) {
+	m.meter.count(1, recordPrice)
+
 	l, c := t.line, t.owner
 	if t.prev == nil {
 		l.first, m.claims.unsettled = t.next, append(m.claims.unsettled, l)
@@ -273,6 +277,8 @@ func (m *Machine) unclaim(s *session, filter string, res *Result) bool {
 
 // giveToken gives a ticket the next token. It is at least the consensus time in µs, so tokens rise even after an old backup is restored.
 func (m *Machine) giveToken(t *ticket) {
+	m.meter.count(1, recordPrice)
+
 	m.claims.token = max(m.claims.token+1, uint64(max(0, m.Time()/1000)))
 	t.token, t.index, t.since = m.claims.token, m.index, m.Time()
 	m.counts.ClaimsGranted++

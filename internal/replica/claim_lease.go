@@ -67,6 +67,8 @@ func (m *Machine) lapseClaims(s *session) {
 
 // keepVacant sets the time until which nobody else can get the name that t held.
 func (m *Machine) keepVacant(t *ticket, until int64) {
+	m.meter.count(1, recordPrice)
+
 	if t.until != 0 {
 		m.claims.lapsed.Remove(t.heapIndex)
 	}

@@ -106,24 +106,33 @@ func (all *sessions) startTimer(t *timer) {
 	t.in.Push(t)
 }
 
-// runTimers runs the timers that have expired by the state machine's time, in order.
+// runTimers runs the timers that have expired by the state machine's time, in order, as far as
+// the budget allows (session_overdue.go).
 func (m *Machine) runTimers(res *Result) {
 	for len(m.sessions.urgentTimers)+len(m.sessions.otherTimers) > 0 {
 		next := due(m.sessions.urgentTimers, m.time)
 		if other := due(m.sessions.otherTimers, m.time); other.Before(next) {
 			next = other
 		}
-		switch {
-		case next == nil:
+		if next == nil || !m.mayRunTimers() {
 			return
-		case next.ends:
-			if m.observer.SessionExpired != nil {
-				m.observer.SessionExpired(next.session.client)
-			}
-			m.endSession(next.session, res)
-		default:
-			m.publishWill(next.session, res)
 		}
+		m.runTimer(next, res)
+	}
+}
+
+func (m *Machine) runTimer(t *timer, res *Result) {
+	switch s := t.session; {
+	case s.unsettled():
+		t.stop()
+		m.afterDisconnect(s, true, res)
+	case t.ends:
+		if m.observer.SessionExpired != nil {
+			m.observer.SessionExpired(s.client)
+		}
+		m.endSession(s, res)
+	default:
+		m.publishWill(s, res)
 	}
 }
 
@@ -134,7 +143,7 @@ func (m *Machine) runTimers(res *Result) {
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.sessions.urgentTimers) > 0 {
 		first := m.sessions.urgentTimers[0]
-		at, node, ok = first.at, first.session.conn.Node, true
+		at, node, ok = max(first.at, m.time), first.session.conn.Node, true
 	}
 	if b := m.bans.first(); b != nil && (!ok || b.Until < at) {
 		at, node, ok = b.Until, b.Node, true

@@ -187,5 +187,9 @@ const MaxCommand = 16<<20 + 256<<10
 // MaxAcks is the maximum length of each list of an Ack. It is the number of packet identifiers.
 const MaxAcks = 65_535
 
+// MaxFilters is the maximum number of filters in a Subscribe or Unsubscribe, from level.Budgets on.
+// It exceeds what one packet may carry, and what one session can hold.
+const MaxFilters = 1 << 16
+
 // MaxUser is the maximum length of Connect.User in bytes.
 const MaxUser = math.MaxUint16

@@ -123,6 +123,8 @@ func (d *decoder) fields(kind byte) Command {
 		return d.cancelTimer()
 	case kindClaim:
 		return d.claiming()
+	case kindCaughtUp:
+		return d.caughtUp()
 	case kindApprove:
 		return d.approve()
 	case kindConfirm:
@@ -178,6 +180,7 @@ func (d *decoder) subscribe() *Subscribe {
 	d.check(s.ID <= maxSubscriptionID, "subscription identifier too large")
 	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
 		s.Subscriptions = append(s.Subscriptions, d.subscription())
+		d.checkFilters(len(s.Subscriptions))
 	}
 	return s
 }
@@ -208,8 +211,14 @@ func (d *decoder) unsubscribe() *Unsubscribe {
 	for more := true; more; more = d.Err == nil && len(d.Rest) > 0 {
 		filter, _ := d.filter()
 		u.Filters = append(u.Filters, filter)
+		d.checkFilters(len(u.Filters))
 	}
 	return u
+}
+
+// checkFilters fails if a command has too many filters.
+func (d *decoder) checkFilters(count int) {
+	d.check(count <= MaxFilters || d.level < level.Budgets, "too many topic filters")
 }
 
 // filter reads a topic filter and reports whether it is that of a shared subscription.

@@ -36,6 +36,7 @@ const (
 	kindInstructions // Instructions, followed by a Publish or a Connect
 	kindCancelTimer
 	kindClaim // a Lease, followed by a Subscribe
+	kindCaughtUp
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

@@ -68,6 +68,7 @@ func (p *Piece) apply(m *Machine, res *Result) Outcome {
 	d := newDecoder(n.partial.command, m.level, &m.topics)
 	d.owned = true
 	m.dropPieces(n)
+	m.meter.countDecoding(d.Rest)
 	publish, ok := d.command().(*Publish)
 	if !ok || d.Err != nil {
 		return Invalid
@@ -83,6 +84,7 @@ func (m *Machine) collect(n *node, p *Piece) *storedPiece {
 	c := &n.partial
 	if p.Number == 0 {
 		m.dropPieces(n)
+		m.meter.count(p.Total/8, bytePrice) // clearing memory is faster than copying it
 		c.command = make([]byte, p.Total)
 	}
 	if p.Number != len(c.pieces) || p.Total != len(c.command) {

@@ -21,6 +21,7 @@
 //	work*               work queues ($queue/)
 //	history*            persistent sessions that read the history
 //	limits, account*    limits on the state, and each user's shares and quotas
+//	budget*             counted work, and the limit on each member's outstanding work
 //	ban*, keyvalue      bans, and values that operators store, such as users
 //	bridge*             bridges to remote systems
 //	members*            members that join, leave or are declared dead

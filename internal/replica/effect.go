@@ -160,7 +160,7 @@ type Result struct {
 	Time    int64  // consensus time minus long pauses of the cluster ("gaps", clock.go), ns since 1970
 	Gaps    int64  // total length of the gaps: consensus time − Time
 	Node    int    // the member that submitted the transaction
-	Header  Header // zero if it cannot be decoded
+	Header  Header // zero if it cannot be decoded, and for a CaughtUp
 	Outcome Outcome
 	Timer   TimerChange // whether a Publish has set or cancelled a delayed message; if not 0, its own message is not delivered now
 	Effects []Effect

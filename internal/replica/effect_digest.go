@@ -8,7 +8,8 @@ import (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // AppendDigest appends a short digest of the outcome and the effects, for comparing results between nodes. Messages are
-// represented by a checksum, which detects errors but not attacks. It does not allocate if dst has enough capacity.
+// represented by a checksum, which detects errors but not attacks. It does not allocate if dst has enough capacity
+// and no message is large.
 //
 // If the transaction has a leaf in the Merkle tree, the digest leaves out the messages that are already hashed into that leaf.
 func (r *Result) AppendDigest(dst []byte) []byte {
@@ -39,6 +40,8 @@ type digest struct {
 	covered uint64   // the index whose messages are already hashed into a leaf of the Merkle tree; 0: none
 	last    *Message // the last message, cached because most effects of a transaction have the same message
 	sum     uint32   // checksum of last
+
+	large map[*Message]uint32 // checksums of large messages
 }
 
 func (d *digest) numbers(fields ...uint64) { d.buffer = appendNumbers(d.buffer, fields...) }
@@ -117,14 +120,35 @@ func (d *digest) entry(e *KeyValue) {
 // message adds a checksum of the message.
 func (d *digest) message(m *Message) {
 	if m != d.last {
-		start := len(d.buffer)
-		d.buffer = append(d.buffer, m.QoS|bit(m.Retain, flagRetain)|bit(m.HasExpiry, flagExpiry))
-		d.buffer = appendString(d.buffer, m.Topic)
-		d.numbers(uint64(m.Expiry), uint64(len(m.Properties)))
-		d.sum = crc32.Update(0, castagnoli, d.buffer[start:])
-		d.sum = crc32.Update(d.sum, castagnoli, m.Properties)
-		d.sum = crc32.Update(d.sum, castagnoli, m.Payload)
-		d.buffer, d.last = d.buffer[:start], m
+		d.last = m
+		d.sum = d.checksum(m)
 	}
 	d.buffer = binary.BigEndian.AppendUint32(d.buffer, d.sum)
+}
+
+// largeMessage is the size in bytes from which a digest remembers a message's checksum. One
+// transaction can take the same few messages from thousands of work queues.
+const largeMessage = 16 << 10
+
+func (d *digest) checksum(m *Message) uint32 {
+	if sum, known := d.large[m]; known {
+		return sum
+	}
+
+	start := len(d.buffer)
+	d.buffer = append(d.buffer, m.QoS|bit(m.Retain, flagRetain)|bit(m.HasExpiry, flagExpiry))
+	d.buffer = appendString(d.buffer, m.Topic)
+	d.numbers(uint64(m.Expiry), uint64(len(m.Properties)))
+	sum := crc32.Update(0, castagnoli, d.buffer[start:])
+	sum = crc32.Update(sum, castagnoli, m.Properties)
+	sum = crc32.Update(sum, castagnoli, m.Payload)
+	d.buffer = d.buffer[:start]
+
+	if m.size() >= largeMessage {
+		if d.large == nil {
+			d.large = map[*Message]uint32{}
+		}
+		d.large[m] = sum
+	}
+	return sum
 }

@@ -55,6 +55,7 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		d.text(string(e.Value))
 	}
 	d.numbers(uint64(m.running.now))
+	d.buffer = m.budgets.appendValue(d.buffer)
 	d.numbers(m.claims.serial, m.claims.token, uint64(m.claims.used), uint64(m.claims.tickets), uint64(len(m.claims.lapsed)))
 	for _, l := range m.claims.lines.All() {
 		d.numbers(l.announced, uint64(l.length))

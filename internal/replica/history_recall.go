@@ -142,6 +142,7 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 		return Stale
 	}
 	m.changes.touch(b)
+	m.meter.countRehash(b.bytes + s.subscriptionBytes)
 	if !m.sendPast(b, r.Messages, res) {
 		return Applied
 	}
@@ -162,6 +163,7 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
 	s := b.session
 	for i := range messages {
+		m.meter.count(len(b.reading)*messages[i].cost()/8, bytePrice)
 		d, ok := b.reading.Match(s.client, &messages[i])
 		if !ok {
 			continue
@@ -179,6 +181,7 @@ func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
 func (m *Machine) startParking(b *bookmark, from uint64) {
 	b.parks = from
 	for _, one := range b.reading {
+		m.meter.countFilter(one.Filter)
 		m.parking.filters.Subscribe(one.Filter, b, struct{}{})
 	}
 }
@@ -201,8 +204,10 @@ func (m *Machine) stopParking(b *bookmark) {
 func (m *Machine) park(from *session, msg *Message) {
 	var matched []*bookmark
 	m.parking.filters.Match(msg.Topic, func(b *bookmark, _ struct{}) { matched = append(matched, b) })
+	m.meter.count(len(matched), deliveryPrice)
 	slices.SortFunc(matched, func(a, b *bookmark) int { return cmp.Compare(a.session.createdAt, b.session.createdAt) })
 	for _, b := range slices.Compact(matched) {
+		m.meter.countRehash(b.bytes)
 		msg = msg.Keep()
 		p := Past{m.position(), m.time, from.client, msg}
 		admitted := m.level < level.Shares || bytePool(maxParkedTotal, m.parking.bytes).Admits(int64(b.session.account.parked), int64(p.cost()))

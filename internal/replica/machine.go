@@ -29,6 +29,7 @@ type Machine struct {
 	timers    timers
 	running   runningClock
 	tree      tree
+	budgets   budgets
 
 	observer Observer
 	changes  changes
@@ -38,6 +39,7 @@ type Machine struct {
 
 	// These fields are used while a transaction is applied.
 	messages uint32 // number of messages delivered so far at this index
+	meter    meter
 	matching matching
 	topics   interner
 	loans    []Publish // memory into which the next publishes are decoded; see Lend
@@ -64,14 +66,15 @@ func New(members int, limits Limits) *Machine {
 	m.resetMembers(members)
 	m.sessions.byClient = map[string]*session{}
 	m.accounts.byHolder = map[Holder]*account{}
-	m.groups = groups{changes: &m.changes, byName: map[string]*group{}}
+	m.groups = groups{changes: &m.changes, meter: &m.meter, byName: map[string]*group{}}
 	m.retained = retained{changes: &m.changes, limits: limits, accounts: &m.accounts, replayed: map[version]*body{}}
+	m.retained.meter = &m.meter
 	m.bans = bans{changes: &m.changes, byTarget: map[BanTarget]*ban{}, networks: map[netip.Prefix]bool{}, aliases: map[string]bool{}}
 	m.keyValues = keyValues{changes: &m.changes, byKey: map[string]*storedKeyValue{}}
 	m.bridges.byName = map[string]*bridge{}
 	m.work.byName = map[string]*workQueue{}
 	m.hasher.sum = m.hasher.hash.Sum()
-	m.matching.init()
+	m.matching.init(&m.meter)
 	return m
 }
 
@@ -80,18 +83,47 @@ func (m *Machine) Index() uint64 { return m.index }
 
 // Apply applies the next transaction of the stream and stores the result in res. The argument node is the number of the member that
 // submitted it, and the argument now is its consensus time in ns. Apply reuses the memory of res.Effects and does not keep tx.
+// The caller must ask Admits first.
 func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	m.index++
 	m.messages = 0
+	m.meter = meter{}
+
 	before := m.time
 	m.advance(now)
 	m.running.submitter = node
 	if len(m.sessions.unconverted) > 0 {
 		m.convert(before)
 	}
+
 	effects := res.Effects[:0]
 	*res = Result{} // cleared and then filled field by field, which is faster than copying a struct literal
 	res.Index, res.Time, res.Gaps, res.Node, res.Outcome, res.Effects = m.index, m.time, m.gaps, node, Ignored, effects
+
+	// The order of the following phases is part of the machine level.
+	m.runDue(res)
+	m.bill(&m.budgets.timed)
+
+	m.runCommand(tx, res)
+	if len(m.work.due) > 0 {
+		m.assignJobs(res)
+	}
+	if m.claims.unsettled != nil {
+		m.settleClaims(res)
+	}
+	m.bill(&m.members.nodes[node].budget.balance)
+
+	if m.drops != nil {
+		res.Drops, m.drops = m.drops, nil
+	}
+	m.outcomes[res.Outcome]++
+	if res.InTree {
+		m.tree.add(res)
+	}
+}
+
+// runDue does what has come due since the last transaction.
+func (m *Machine) runDue(res *Result) {
 	m.retained.expire(m.time)
 	if m.once.byKey != nil {
 		m.forgetOnce()
@@ -110,31 +142,33 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	if m.switching() {
 		m.switchList(res)
 	}
+}
+
+// runCommand decodes a transaction, and executes its command if it is the member's next one.
+func (m *Machine) runCommand(tx []byte, res *Result) {
+	m.meter.count(1, transactionPrice)
+
 	d := newDecoder(tx, m.level, &m.topics)
 	res.Event, res.InTree = [8]byte(m.tree.event[:]), m.level >= level.Queues
 	if res.InTree {
 		res.salt = d.salt()
 	}
 	res.Header = d.header()
-	if d.Err == nil && m.acceptNext(res) {
-		cmd := m.decode(&d)
-		res.Outcome = Invalid
-		if d.Err == nil {
-			res.Outcome = m.execute(cmd, res)
-		}
+
+	switch {
+	case d.Err != nil:
+		return
+	case d.atCaughtUp():
+		res.Header = Header{} // it has no number
+	case !m.acceptNext(res):
+		return
 	}
-	if len(m.work.due) > 0 {
-		m.assignJobs(res)
-	}
-	if m.claims.unsettled != nil {
-		m.settleClaims(res)
-	}
-	if m.drops != nil {
-		res.Drops, m.drops = m.drops, nil
-	}
-	m.outcomes[res.Outcome]++
-	if res.InTree {
-		m.tree.add(res)
+
+	m.meter.countDecoding(d.Rest)
+	cmd := m.decode(&d)
+	res.Outcome = Invalid
+	if d.Err == nil {
+		res.Outcome = m.execute(cmd, res)
 	}
 }
 
@@ -200,6 +234,7 @@ type standalone interface {
 func (m *Machine) executeWithoutSession(cmd Command, res *Result) Outcome {
 	switch c := cmd.(type) {
 	case *Connect:
+		m.runOverdueTimers(c.ClientID, res)
 		return m.connect(c, res)
 	case standalone:
 		return c.apply(m, res)

@@ -27,6 +27,7 @@ type node struct {
 	claimants   map[uint64]*claimant // connections with claims, by number; kept until the member reports closing them (Closure)
 	suspectedBy []int                // members that consider this one down, ascending
 	partial     partial              // the command that this member is sending in pieces
+	budget      memberBudget         // stored in the record of Machine.budgets
 	deaths      uint64               // how often it was declared dead; not part of the replicated state
 }
 
@@ -114,6 +115,11 @@ func (m *Machine) switchList(res *Result) {
 	}
 	m.grow(m.members.list.Members[len(m.members.list.Members)-1].Number + 1)
 	m.switches, m.poll = m.members.list.Number-1, noPoll
+
+	// The open check may lack only the answer of a member that has left, so ask again.
+	if m.budgets.check > 0 {
+		m.beginCheck()
+	}
 }
 
 // grow makes room for members with numbers below the argument width.
@@ -128,6 +134,7 @@ func (m *Machine) grow(width int) {
 func (m *Machine) resetMembers(members int) {
 	m.members.nodes, m.switches, m.poll = nil, 0, noPoll
 	m.members.list = membership.Founding(make([]*ecdsa.PublicKey, members))
+	m.budgets = budgets{recordState: m.budgets.recordState, members: &m.members}
 	m.grow(members)
 }
 

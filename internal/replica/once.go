@@ -66,6 +66,8 @@ func (m *Machine) mayRemember(a *account) bool {
 }
 
 func (m *Machine) remember(e *onceEntry) {
+	m.meter.count(1, recordPrice)
+
 	if m.once.byKey == nil {
 		m.once.byKey = map[onceKey]*onceEntry{}
 	}

@@ -80,6 +80,7 @@ func (m *Machine) retain(s *session, msg *Message) bool {
 
 // matching collects the recipients of a message. Its lists are empty between messages.
 type matching struct {
+	meter     *meter
 	publisher string // client ID of the publisher
 	serial    uint64 // number of the message being matched; a session.match with another number belongs to an earlier message
 	sessions  []*session
@@ -98,13 +99,16 @@ type match struct {
 	ids    []uint32
 }
 
-func (g *matching) init() {
+func (g *matching) init(meter *meter) {
+	g.meter = meter
 	g.onSession = g.session
 	g.onGroup = func(to *group, _ struct{}) { g.groups = append(g.groups, to) }
 }
 
 // session adds a matching subscription of a session.
 func (g *matching) session(s *session, sub subscriptionOptions) {
+	g.meter.count(1, recipientPrice)
+
 	if sub.noLocal && s.client == g.publisher { // [MQTT-3.8.3-3]
 		return
 	}
@@ -124,6 +128,8 @@ func (g *matching) session(s *session, sub subscriptionOptions) {
 // deliver delivers a message to all subscribers. It adds a single Deliver effect for all local sessions, whose subscriptions each node
 // matches itself. Then it adds a Send effect for each persistent session, oldest first, and for each shared subscription (group).
 func (m *Machine) deliver(from *session, msg *Message, res *Result) {
+	m.countMessage(msg)
+
 	at := len(res.Effects)
 	m.addPublishEffect(Deliver, from, msg, res)
 	if m.work.refusing.Len() > 0 { // publish found room in the queues that refuse when full; fill them before sessions use up that room
@@ -218,6 +224,9 @@ func (m *Machine) overflow(s *session, res *Result) {
 func (m *Machine) sendDirect(from *session, msg *Message, res *Result) (full *session, b *body) {
 	msg = msg.Keep()
 	to, b := m.sessions.byClient[topic.Recipient(msg.Topic)], m.newBody(msg, m.time, m.position())
+	if to != nil && m.hasEnded(to) {
+		to = nil
+	}
 	if m.level >= level.Shares {
 		b.sender = from.account
 	}

@@ -40,6 +40,7 @@ import (
 //	ticket        number                 a claimant's place in the line for a name: lease, token, and until when it keeps the name vacant
 //	timers        -                      the last timer's ID, and the budget for publishing timers (timer_fire.go)
 //	timer         ID                     a delayed message, with its namespace, deadline, name and publisher (timer_encoding.go)
+//	budgets       -                      the open check, and each member's outstanding work and answer (budget_encoding.go)
 //
 // From level 7 on, a retained message, a work queue and the body of a direct message begin with the user, operator or bridge that is
 // charged for them (account.go).
@@ -74,6 +75,7 @@ const (
 	recordTicket    = 72
 	recordTimers    = 80
 	recordTimer     = 81
+	recordBudgets   = 90
 )
 
 // The flags of a session's record.

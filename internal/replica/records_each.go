@@ -9,6 +9,7 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	w.emit(&m.meta)
 	w.emit(&m.tree)
 	w.emit(&m.running)
+	w.emit(&m.budgets)
 	w.claims(&m.claims)
 	emitAll(w, m.once.byKey)
 	w.emit(&m.timers.timerState)

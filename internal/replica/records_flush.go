@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/lthash"
 )
 
@@ -109,6 +110,9 @@ func (m *Machine) Hash() [sha256.Size]byte { return m.hasher.sum }
 func (m *Machine) addUntracked() {
 	if m.index > 0 {
 		m.changes.touch(&m.meta)
+	}
+	if m.index > 0 && m.level >= level.Budgets {
+		m.changes.touch(&m.budgets)
 	}
 	if m.tree.Edge().Size > 0 {
 		m.changes.touch(&m.tree)

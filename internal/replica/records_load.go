@@ -117,6 +117,7 @@ var recordReaders = [256]func(*loader) record{
 	recordTicket:       (*loader).ticket,
 	recordTimers:       (*loader).timers,
 	recordTimer:        (*loader).timer,
+	recordBudgets:      (*loader).budgets,
 }
 
 // pastIndex reads the index of a transaction that was already applied.

@@ -31,7 +31,8 @@ func (l *loader) session() record {
 	}
 	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will), "will instructions without a will, or with foxmq-once")
 	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
-	l.check(s.persistent || s.expiry == 0 && s.connected, "local session without a connection")
+	unsettled := endAt == unsettledAt && l.machine.level >= level.Budgets
+	l.check(s.persistent || s.expiry == 0 && (s.connected || unsettled), "local session without a connection")
 	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions with the same index or client id")
 	if l.Err != nil {
 		return nil
@@ -40,9 +41,12 @@ func (l *loader) session() record {
 	if s.hasOvertaken() {
 		l.overtake(s)
 	}
-	if s.connected {
+	switch {
+	case s.connected:
 		l.connect(s)
-	} else {
+	case unsettled:
+		l.machine.settleLater(s)
+	default:
 		l.disconnect(s, willAt, endAt, flags&sessionUrgent != 0)
 	}
 	return s

@@ -41,7 +41,9 @@ func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
 		r.t.Fatalf("%+v is decoded as %+v, %v", cmd, decoded, err)
 	}
 	tx := cmd.Append(r.headers[node].Append(nil))
-	r.headers[node].Number++
+	if _, unnumbered := cmd.(*replica.CaughtUp); !unnumbered {
+		r.headers[node].Number++
+	}
 	var res, other replica.Result
 	space := make([]replica.Publish, 1)
 	r.Lend(space)
@@ -50,6 +52,9 @@ func (r *reloaded) apply(node int, cmd replica.Command) *replica.Result {
 	if !bytes.Equal(res.AppendDigest(nil), other.AppendDigest(nil)) || r.Tree() != r.twin.Tree() || held(r.Machine) != held(r.twin) ||
 		!reflect.DeepEqual(r.ViewWorkQueues(), r.twin.ViewWorkQueues()) {
 		r.t.Fatalf("a loaded machine differs after %+v", cmd)
+	}
+	if r.Price() != r.twin.Price() {
+		r.t.Fatalf("%+v counts %v of work, but %v on a loaded machine", cmd, r.Price(), r.twin.Price())
 	}
 	mine, _ := r.ViewAccounts(1000)
 	loaded, _ := r.twin.ViewAccounts(1000)

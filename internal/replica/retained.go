@@ -26,6 +26,7 @@ func (r *Retained) size() int { return r.Message.size() + len(r.ClientID) }
 type retained struct {
 	limits   Limits
 	changes  *changes
+	meter    *meter
 	accounts *accounts
 	topics   topic.Names[*retainedEntry]
 	expiring container.Heap[*retainedEntry] // the earliest deadline first
@@ -74,6 +75,8 @@ func (m *Machine) exceedsRetained(a *account, old *retainedEntry, r *Retained) e
 
 // charge counts a message that is added (sign 1) or removed (sign -1).
 func (s *retained) charge(a *account, r *Retained, sign int) {
+	s.meter.count(1, recordPrice/2) // a message that replaces another is counted twice
+
 	s.bytes += sign * r.size()
 	a.add(PoolRetained, sign)
 	a.add(PoolRetainedBytes, sign*r.size())

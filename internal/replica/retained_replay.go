@@ -68,6 +68,7 @@ func (m *Machine) continueReplay(s *session, r *Replay, res *Result) Outcome {
 	res.effect(Continued, s)
 	left := m.newBatch()
 	if len(s.cursors) > 0 {
+		m.meter.count(left.messages, stepPrice)
 		res.Effects = slices.Grow(res.Effects, left.messages+1)
 	}
 	var done *cursor
@@ -108,6 +109,7 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 		return c.next < c.end
 	}
 	s, via, refused := c.sub.session, c.options.via(""), false
+	steps := left.steps
 	c.after, more = m.retained.topics.MatchSome(c.sub.filter, c.after, &left.steps, func(_ string, e *retainedEntry) bool {
 		if e.Index > c.index || c.options.noLocal && e.ClientID == s.client { // [MQTT-3.8.3-3]
 			return true
@@ -125,12 +127,18 @@ func (m *Machine) replay(c *cursor, left *batch, res *Result) (more bool) {
 		refused = !sent
 		return sent && !left.spent() && c.next < c.end
 	})
+
+	steps -= left.steps
+	m.meter.count(steps, deliveryPrice)
+	m.meter.count(steps*len(c.sub.filter), bytePrice)
 	return more && !refused && c.next < c.end
 }
 
 // sendRetained sends a retained message, and at QoS 1 and 2 queues it under the cursor's next number. It returns false if the delivery is
 // refused.
 func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
+	m.meter.count(p.body.message.size(), bytePrice)
+
 	s := c.sub.session
 	switch {
 	case p.qos == 0:

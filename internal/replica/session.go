@@ -171,7 +171,7 @@ func (m *Machine) takeOver(old *session, goesOn bool, res *Result) {
 // Stored reports whether there is a session that a CONNECT of the client without clean start would resume.
 func (m *Machine) Stored(client string) bool {
 	s := m.sessions.byClient[client]
-	return s != nil && s.expiry > 0
+	return s != nil && s.expiry > 0 && !m.hasEnded(s)
 }
 
 // When a client disconnects from one node and connects to another, its CONNECT may be ordered before the last messages of the old

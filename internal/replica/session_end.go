@@ -37,10 +37,17 @@ func (m *Machine) endConnections(n *node, res *Result) {
 		ended = append(ended, s)
 	}
 	for g := range groups { // once per shared subscription, as removing members one by one takes quadratic time
+		m.meter.count(len(g.online), stepPrice)
 		g.online = shrunk(slices.DeleteFunc(g.online, func(h *storedSubscription) bool { return !h.session.connected }))
 	}
+
+	limit := m.Price() + baseBudget
 	for _, s := range ended {
-		m.afterDisconnect(s, true, res)
+		if m.hasBudgets() && m.Price() >= limit {
+			m.settleLater(s)
+		} else {
+			m.afterDisconnect(s, true, res)
+		}
 	}
 }
 
@@ -93,6 +100,8 @@ func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
 
 // endSession ends a disconnected session. If its will was not published yet, it is published now [MQTT-3.1.2-8].
 func (m *Machine) endSession(s *session, res *Result) {
+	m.meter.count(1+int(s.pages), recordPrice)
+
 	for _, filter := range slices.Sorted(maps.Keys(s.subscriptions)) {
 		m.removeSubscription(s, filter)
 	}

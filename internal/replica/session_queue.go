@@ -69,6 +69,9 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 	if q.implied == 0 && s.changeIndex == 0 { // checking here saves a call of touch for each delivery
 		m.changes.touch(s)
 	}
+	if s.will != nil {
+		m.meter.countRehash(s.will.size())
+	}
 	return q.next - count
 }
 
@@ -108,6 +111,8 @@ func (m *Machine) completeAt(b *block, i int) {
 
 // countDelivery updates the counts for a delivery that is added (sign 1) or removed (sign -1).
 func (m *Machine) countDelivery(b *block, p *pending, sign int) {
+	m.meter.count(1, deliveryPrice)
+
 	if p.group() != "" {
 		b.countShared(p, sign)
 	}

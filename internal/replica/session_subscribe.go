@@ -113,6 +113,8 @@ func (m *Machine) maySubscribe(s *session, filter string) bool {
 
 // setSubscription creates or replaces a subscription [MQTT-3.8.4-3].
 func (m *Machine) setSubscription(s *session, filter string, sub subscriptionOptions) {
+	m.meter.countFilter(filter)
+
 	h := s.subscriptions[filter]
 	if h == nil {
 		h = &storedSubscription{session: s, filter: filter}
@@ -143,6 +145,8 @@ func (m *Machine) addSubscription(h *storedSubscription) {
 
 // removeSubscription removes a subscription of the session. Deliveries that were sent for it remain to be finished [MQTT-3.10.4-3].
 func (m *Machine) removeSubscription(s *session, filter string) {
+	m.meter.countFilter(filter)
+
 	m.counts.Subscriptions--
 	m.chargeSubscription(s, -SubscriptionCost(filter))
 	h := s.subscriptions[filter]

@@ -12,6 +12,7 @@ import (
 // groups holds the shared subscriptions.
 type groups struct {
 	changes *changes
+	meter   *meter
 	byName  map[string]*group // by $share/group/filter
 	filters topic.Trie[*group, struct{}]
 
@@ -76,7 +77,9 @@ func (all *groups) eachMembership(s *session, f func(*group, *storedSubscription
 	}
 	for _, h := range s.subscriptions {
 		if h.joined > 0 {
-			f(all.byName[h.filter], h)
+			g := all.byName[h.filter]
+			all.meter.count(len(g.online), bytePrice)
+			f(g, h)
 		}
 	}
 }
@@ -85,6 +88,7 @@ func (all *groups) eachMembership(s *session, f func(*group, *storedSubscription
 func (all *groups) leave(h *storedSubscription) {
 	g := all.byName[h.filter]
 	index, _ := searchJoined(g.members, h.joined)
+	all.meter.count(len(g.members), bytePrice)
 	g.markOffline(h)
 	g.members = shrunk(slices.Delete(g.members, index, index+1))
 	h.session.memberships--
@@ -141,6 +145,8 @@ func (m *Machine) firstAble(g *group, list []*storedSubscription, ability int, b
 }
 
 func (m *Machine) ability(to *storedSubscription, b *body) int {
+	m.meter.count(1, stepPrice)
+
 	kept := min(to.qos, b.message.QoS) > 0
 	switch {
 	case kept && !m.fits(to.session, b, ownBytes(to.filter, oneIf(to.id != 0))):
@@ -156,10 +162,14 @@ func (m *Machine) ability(to *storedSubscription, b *body) int {
 
 // sendToGroup sends a message to one member. If all members' queues are full, an Overflow effect disconnects the next connected member.
 func (m *Machine) sendToGroup(g *group, b *body, res *Result) {
+	m.meter.count(1, jobPrice)
+	m.meter.count(len(g.name), bytePrice)
+
 	if m.sendToMember(g, b, waiting, res) {
 		return
 	}
 	m.counts.SharedLost++
+	m.meter.count(len(g.members), stepPrice)
 	m.loseShared(g, b)
 	if len(g.online) > 0 {
 		start, _ := searchJoined(g.online, g.members[g.next].joined)
@@ -201,6 +211,11 @@ func (all *groups) hasTaker(q *queue) bool {
 	return false
 }
 
+// longestReassign bounds the counted work of moving one session's deliveries. It is reached only if
+// hundreds of members are full, and are asked in vain for each of very many messages. The remaining
+// deliveries then count as if all members were full.
+const longestReassign = 8 * baseBudget
+
 // reassignShared moves a disconnected session's QoS 1 deliveries from shared subscriptions to other members. Only connected members get
 // them, unless the session is ending. Deliveries at QoS 2 stay with the session [MQTT-4.8.2-4] and are discarded when it ends
 // [MQTT-4.8.2-5].
@@ -216,11 +231,15 @@ func (m *Machine) reassignShared(s *session, res *Result) {
 	m.groups.reassigning = s.account
 	defer func() { m.groups.reassigning = nil }()
 	q := &s.queue
+	limit := m.Price() + longestReassign
 	refused := map[string]int{} // for each group, the size of the smallest message that no member could take
 	for _, p := range q.fromGroups() {
 		size := p.body.message.size()
 		smallest, known := refused[p.group()]
-		hopeless := p.qos != 1 || known && size >= smallest
+		m.meter.count(1, recipientPrice)
+		m.meter.count(size+len(p.group()), bytePrice)
+		gaveUp := m.hasBudgets() && m.Price() > limit
+		hopeless := p.qos != 1 || known && size >= smallest || gaveUp
 		switch {
 		case !hopeless && m.sendToMember(m.groups.byName[p.group()], p.body, least, res):
 			m.complete(q, p.number)

@@ -120,6 +120,8 @@ func (m *Machine) HasTimer(conn Conn, name, topic string) bool {
 // also refuses a new timer, with two exceptions. A will's timer is accepted, because its client cannot be sent an error. A timer that
 // replaces another on the same topic is accepted, because the old one would otherwise fire although the client has postponed it.
 func (m *Machine) followTimer(s *session, in *Timer, msg *Message) (Outcome, TimerChange) {
+	m.meter.count(2, recordPrice)
+
 	all, space := &m.timers, s.namespace()
 	old := all.byName[timerKey{space, in.Name}]
 	switch {

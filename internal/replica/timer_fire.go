@@ -3,6 +3,7 @@ package replica
 import (
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica/loss"
 )
 
@@ -20,6 +21,7 @@ const (
 	timerCost     = int64(60 * time.Microsecond)
 	recipientCost = int64(2 * time.Microsecond) // for each effect and each queued delivery
 	byteCost      = 4
+	workFactor    = 4                            // a timer costs at least this multiple of its counted work
 	timerBurst    = int64(30 * time.Millisecond) // the most that the budget can save up
 )
 
@@ -52,7 +54,13 @@ func (m *Machine) fireTimers(res *Result) {
 	all.busyUntil = max(all.busyUntil, now-timerBurst)
 	for all.due() <= now {
 		line := all.next[0]
-		all.busyUntil += m.fire(line.waiting[0], res)
+		before := m.Price()
+		cost := m.fire(line.waiting[0], res)
+		if m.level >= level.Budgets { // this includes recipients that were examined, but got nothing
+			cost = max(cost, workFactor*int64(m.Price()-before))
+		}
+		all.busyUntil += cost
+
 		if all.behind && len(line.waiting) > 0 {
 			all.next.Remove(line.heapIndex)
 			line.waiting[0].turn = now

@@ -26,7 +26,7 @@ func (s *session) view() SessionView {
 		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Persistent: s.persistent, Expiry: s.expiry, Will: s.will,
 		Subscriptions: len(s.subscriptions) + len(s.workers()), Unfinished: s.queue.live,
 	}
-	if !s.connected && s.expiry != Never {
+	if !s.connected && s.expiry != Never && !s.unsettled() {
 		v.Ends = s.endAt.at
 	}
 	return v

@@ -56,6 +56,8 @@ func (m *Machine) deliverToQueues(e *Effect, filters *topic.Trie[*workQueue, str
 
 // offerJob appends a message to a lane (a queue's ordinary jobs, or its dead letters), if the limits allow that.
 func (m *Machine) offerJob(l *lane, b *body) {
+	m.meter.count(1, jobPrice)
+
 	q := l.queue
 	m.changes.touch(q)
 	var over excess
@@ -153,6 +155,8 @@ func (m *Machine) giveJob(j *job, s *session, number uint64) {
 
 // detachJob removes a job from the waiting jobs, or from the session that it is assigned to.
 func (m *Machine) detachJob(j *job) {
+	m.meter.count(1, jobPrice)
+
 	s, l := j.holder, j.lane
 	if s == nil {
 		removeFromHeap(&l.waiting, j.heapIndex)
@@ -252,6 +256,8 @@ func (m *Machine) assignJobs(res *Result) {
 }
 
 func (m *Machine) assign(j *job, w *worker, res *Result) {
+	m.meter.count(j.body.message.size(), bytePrice)
+
 	s, msg := w.session, j.body.message
 	m.detachJob(j)
 	m.moveToBack(w)

@@ -78,6 +78,9 @@ func (m *Machine) refuses(msg *Message) bool {
 		matched = append(matched, q)
 		full = full || !q.live.hasRoom(msg.size()) || q.dead.full()
 	})
+	m.countMessage(msg)
+	m.meter.count(len(matched), recipientPrice)
+
 	jobs := len(matched)
 	queued, bytes := m.counts.Queued+jobs, m.counts.QueuedBytes+msg.size()+jobs*jobOverhead
 	return full || jobs > 0 && (queued > m.limits.Queued || bytes > m.limits.QueuedBytes-queued*m.overhead() ||

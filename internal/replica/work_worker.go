@@ -97,6 +97,8 @@ func (m *Machine) workerOf(s *session, subscribed string) *worker {
 }
 
 func (m *Machine) addWorker(w *worker) {
+	m.meter.count(1, recordPrice)
+
 	w.lane.workers[w.session], w.session.ensureWork().workers[w.lane] = w, w
 	m.counts.Subscriptions++
 	m.chargeSubscription(w.session, workerCost)
@@ -104,6 +106,8 @@ func (m *Machine) addWorker(w *worker) {
 }
 
 func (m *Machine) removeWorker(w *worker) {
+	m.meter.count(1, recordPrice)
+
 	removeFromHeap(&w.lane.ready, w.heapIndex)
 	delete(w.lane.workers, w.session)
 	w.session.work.workers = container.Delete(w.session.work.workers, w.lane, &w.session.work.peak)
@@ -128,6 +132,8 @@ func (m *Machine) updateReady(w *worker) {
 	if w == nil {
 		return
 	}
+	m.meter.count(1, recipientPrice)
+
 	s, l := w.session, w.lane
 	switch {
 	case !s.connected || s.work.load[l] >= min(int(w.window), int(l.queue.Prefetch)):

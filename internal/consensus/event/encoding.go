@@ -172,9 +172,18 @@ func AppendTransaction(payload []byte, parts ...[]byte) []byte {
 
 // EachTransaction calls f with each transaction of the payload, in order. The slices refer into the payload.
 func (e *Event) EachTransaction(f func(i int, tx []byte)) {
+	for i, tx := range e.AllTransactions {
+		f(i, tx)
+	}
+}
+
+// AllTransactions is an iterator over the transactions of the payload, for a caller that may stop early.
+func (e *Event) AllTransactions(yield func(i int, tx []byte) bool) {
 	d := newDecoder(e.Payload)
 	for i := 0; len(d.Rest) > 0 && d.Err == nil; i++ {
-		f(i, d.Block(MaxPayload))
+		if !yield(i, d.Block(MaxPayload)) {
+			return
+		}
 	}
 }
 

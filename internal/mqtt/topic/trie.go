@@ -17,6 +17,7 @@ type Trie[K comparable, V any] struct {
 	shapes    shapes
 	branching branching[K, V]
 	size      int
+	withPlus  int
 }
 
 // node is where filters with the same beginning end or diverge. The remaining part of a filter or name below a node is either empty or
@@ -36,6 +37,19 @@ const anyBelow = "/#"
 // Len returns the number of subscriptions.
 func (t *Trie[K, V]) Len() int { return t.size }
 
+// WithPlus returns the number of subscriptions whose filters have the wildcard +.
+func (t *Trie[K, V]) WithPlus() int { return t.withPlus }
+
+// MatchSteps estimates how many steps Trie.Match takes at worst, apart from the matches, if the given
+// number of filters have the wildcard +. The real number depends on the order in which the filters
+// were added, so nodes could not agree on it. The formula is part of the machine level.
+func MatchSteps(name string, withPlus int) int {
+	const mostLevels, bytesPerStep = 12, 64 // deeper names are bounded by maxShapes
+
+	paths := min(withPlus, 1<<min(strings.Count(name, "/"), mostLevels))
+	return paths * (1 + len(name)/bytesPerStep)
+}
+
 // Subscribe sets the value of a key for a valid filter, and reports whether it is new.
 func (t *Trie[K, V]) Subscribe(filter string, key K, value V) bool {
 	var added bool
@@ -51,6 +65,7 @@ func (t *Trie[K, V]) Subscribe(filter string, key K, value V) bool {
 	}
 	if added {
 		t.size++
+		t.withPlus += min(1, strings.Count(filter, "+"))
 	}
 	return added
 }
@@ -158,6 +173,7 @@ func (t *Trie[K, V]) Unsubscribe(filter string, key K) bool {
 	}
 	if removed {
 		t.size--
+		t.withPlus -= min(1, strings.Count(filter, "+"))
 	}
 	return removed
 }

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/replica"
 )
@@ -86,6 +87,8 @@ type Progress struct {
 	Time   atomic.Int64                     // consensus time of that transaction
 	Gaps   atomic.Int64                     // total length of the cluster's long pauses until then, in ns (Machine.Gaps)
 	Counts atomic.Pointer[replica.Counts]   // Machine.Counts at that time
+
+	Skipped [event.MaxMembers]atomic.Uint64 // by member number: events that exceeded the member's budget
 }
 
 // NewProgress returns the Progress of an empty stream.
@@ -96,7 +99,7 @@ func NewProgress() *Progress {
 	return p
 }
 
-// Update updates all fields except Chain from the state machine.
+// Update updates all fields except Chain and Skipped from the state machine.
 func (p *Progress) Update(m *replica.Machine) {
 	p.Time.Store(m.Time())
 	p.Gaps.Store(m.Gaps())

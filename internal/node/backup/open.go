@@ -10,6 +10,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/addressbook"
 	"github.com/foxmq/foxmq/internal/cluster/epoch"
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -29,7 +30,7 @@ type File struct {
 	Founding *addressbook.Book // the address book that the cluster was founded with
 	List     *membership.List  // the members when the backup was taken
 	Index    uint64            // index of the last transaction in the backup
-	Time     time.Time         // when the cluster ordered that transaction
+	Time     time.Time         // when the cluster ordered that transaction; an upper bound until the file is read
 	Records  uint64            // how many records the state has
 	// HasHistory is false if the file has the format of earlier releases, which holds neither the history nor the bridges' backlog.
 	HasHistory bool
@@ -146,6 +147,10 @@ func (f *File) InstallHistory(old, dir string) error {
 	if err != nil {
 		return err
 	}
+	if m.Level() >= level.ShortSteps { // a member can push the snapshot's time ahead, but not this one
+		f.Time = time.Unix(0, m.Time())
+	}
+
 	r := history.NewRestore(m, old, dir)
 	if f.HasHistory {
 		if err := r.Read(f.in); err != nil {

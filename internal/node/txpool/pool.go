@@ -56,6 +56,7 @@ type Pool struct {
 	window    window                      // bounds the small transactions in flight; guarded by mu
 	bulk      bulkWindow                  // bounds the large transactions in flight; guarded by mu
 	splitting splitting                   // guarded by mu
+	budget    budget                      // guarded by mu
 	salts     *rand.ChaCha8               // source of the transactions' salts; nil until Salt is called; guarded by mu
 }
 
@@ -103,6 +104,12 @@ func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 
 // waits reports whether a transaction can be put into an event now. The caller holds mu.
 func (p *Pool) waits() bool {
+	if p.budget.answerDue {
+		return true
+	}
+	if p.budget.exceeded {
+		return false
+	}
 	if p.next < p.flying.Len() {
 		return true
 	}
@@ -140,6 +147,7 @@ func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
 	incarnation = p.incarnation.Load()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	payload = p.appendAnswer(payload, incarnation)
 	first, size, now := p.next, len(payload), time.Since(p.start)
 	for p.waits() {
 		again := p.next < p.flying.Len()
@@ -191,11 +199,13 @@ func (p *Pool) launch(t *transaction, now time.Duration) {
 	}
 }
 
-// Resubmit queues all flying transactions for another event, because an event that carried some of them went stale.
+// Resubmit queues all flying transactions for another event, because an event that carried some of them went stale
+// or was skipped.
 func (p *Pool) Resubmit() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.next = 0
+	p.budget.resubmit()
 	p.news = true
 }
 

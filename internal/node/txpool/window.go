@@ -43,6 +43,13 @@ func (w *window) opens() bool {
 	return true
 }
 
+// halve shrinks the window because more was in flight than the member's budget allows.
+func (w *window) halve() {
+	w.size = max(leastWindow, w.size/2)
+	w.shut = w.shut || w.used >= w.size
+	w.tight = false
+}
+
 // idle grows the window because the applier has nothing to do, and reports whether that opened it.
 func (w *window) idle() bool { return w.grow(plentyWindow) }
 

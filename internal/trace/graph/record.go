@@ -23,8 +23,9 @@ const (
 // Concurrency: the node's loop calls Seen and Record, and its applier calls Applying and Applied. The other methods are safe
 // for use by many goroutines, and hold the lock only to copy.
 type Recorder struct {
-	wake func() // makes the node's loop call Record
-	on   atomic.Bool
+	wake       func() // makes the node's loop call Record
+	on         atomic.Bool
+	shortSteps atomic.Bool // see UseShortSteps
 
 	mu        sync.Mutex
 	self      int     // guarded by mu
@@ -37,6 +38,7 @@ type recording struct {
 	until   time.Time
 	begun   chan struct{} // closed by the first Record
 	pending uint64        // the round that is being decided; 0 before the first Record
+	time    int64         // consensus time of the last ordered event
 
 	arrived  map[event.ID]*Vertex // events seen since the last Record; not all of them will be inserted
 	byID     map[event.ID]*Vertex // the vertices in inserted, by event ID
@@ -151,13 +153,27 @@ func (r *Recorder) decide(round *consensus.Round, now time.Time) {
 		if around == nil && v.Transactions > 0 {
 			around = r.sightings(keptAround, round.Judges, now)
 		}
-		v.Ordered, v.OrderedIn, v.Decided, v.ConsensusTime, v.Around = true, round.Number, now, time.Unix(0, o.Time).UTC(), around
+		v.Ordered, v.OrderedIn, v.Decided, v.ConsensusTime, v.Around = true, round.Number, now, r.timeOf(&o), around
 	}
 	for _, e := range round.Stale {
 		if v := r.byID[e.ID()]; v != nil {
 			v.Stale = true
 		}
 	}
+}
+
+// UseShortSteps tells the recorder that the state machine takes its time from the events' medians
+// (level.ShortSteps).
+func (r *Recorder) UseShortSteps() { r.shortSteps.Store(true) }
+
+// timeOf returns the consensus time of the next ordered event.
+func (r *Recorder) timeOf(o *consensus.Ordered) time.Time {
+	if r.shortSteps.Load() {
+		r.time = max(o.Median, r.time+1)
+	} else {
+		r.time = o.Time
+	}
+	return time.Unix(0, r.time).UTC()
 }
 
 // findRounds asks the consensus engine for the rounds of the given vertices, and removes those with a decided round from r.open.
@@ -201,6 +217,15 @@ func (r *Recorder) Applying(e *event.Event, index uint64) {
 			r.applied.Pop()
 		}
 		r.applied.Push(v)
+	})
+}
+
+// Skipped records that the event's transactions from the given stream index on are not applied.
+func (r *Recorder) Skipped(e *event.Event, index uint64) {
+	r.ifOn(func(time.Time) {
+		if v := r.byID[e.ID()]; v != nil && v.FirstIndex > 0 {
+			v.LastIndex = index - 1
+		}
 	})
 }
 

@@ -13,7 +13,8 @@
 // The cluster's time is a median that lies between the times of two correct members. A clock that is behind jumps to that median, so it
 // never overtakes the fastest correct clock. A faulty member's clock can neither pull the others ahead nor hold them back.
 //
-// There is one exception. Each transaction advances the cluster's time by at least a microsecond, even if the median does not rise. More
+// There is one exception, below machine level 8.
+// Each transaction then advances the cluster's time by at least a microsecond, even if the median does not rise. More
 // than a million transactions a second, which a faulty member can produce, therefore push the cluster's time ahead of all clocks. The
 // clocks then jump to that time. If they did not, the cluster's time would stand still until they had caught up.
 //

@@ -1,0 +1,202 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+)
+
+// From level.Budgets on, a member may have only so much work outstanding: work that its
+// transactions have caused (budget_price.go), and that the other members have not reported as done.
+// Beyond that budget, its transactions are skipped until the others have caught up, and it submits
+// them again. So a member may keep the nodes busy, but cannot build a long queue ahead of the
+// others' transactions. docs/internals/decisions/0016-budgets.md gives the reasons.
+const (
+	// baseBudget is the budget of a member in a cluster without network delays.
+	baseBudget = 250 * time.Millisecond
+	// checkAt is the outstanding work of one member at which a check begins. It is a small part of
+	// the budget, so that a busy member can go on while the answers are being ordered.
+	checkAt = baseBudget / 4
+	// MaxLatency is the highest CaughtUp.Latency.
+	MaxLatency = 500 * time.Millisecond
+)
+
+// budgets is the part of the members' budgets that belongs to no single member. Its record also
+// stores each member's memberBudget.
+type budgets struct {
+	recordState
+	members *memberSet
+	check   uint64        // index at which the open check began; 0 if none is open
+	latency time.Duration // how long ordering takes, by the answers to the last check
+	timed   balance       // work that comes due with time, such as delayed wills
+}
+
+// balance is an amount of outstanding work.
+type balance struct {
+	owed    time.Duration
+	checked time.Duration // the part of owed that the open check covers
+}
+
+// memberBudget is a member's outstanding work, and its answer to the open check. It survives the
+// member's restarts.
+type memberBudget struct {
+	balance
+	answer  CheckAnswer
+	latency time.Duration // of its answer
+}
+
+// CheckAnswer is what a member has answered to a check.
+type CheckAnswer byte
+
+// The answers. A member can only move on to a later one.
+const (
+	// NoAnswer: the member has not answered yet.
+	NoAnswer CheckAnswer = iota
+	// Reached: the member has applied the stream up to the check.
+	Reached
+	// GoOn is like Reached, but the member also no longer waits for those that have not answered.
+	GoOn
+)
+
+// CaughtUp answers a check. The check ends, and the work that it covers is no longer outstanding,
+// when all members have answered, or a supermajority has answered GoOn.
+//
+// Its Header.Number is not used, so it can overtake the member's skipped transactions. It must be
+// the first transaction of its event, or it may be skipped with them.
+type CaughtUp struct {
+	Check   uint64 // BudgetCheck.Index
+	Answer  CheckAnswer
+	Latency time.Duration // the shortest time in which the member has had a transaction ordered
+}
+
+// BudgetCheck asks all members to answer with CaughtUp when they have applied the stream up to Index.
+type BudgetCheck struct {
+	Index   uint64
+	Work    time.Duration // the price of all work that it covers
+	Answers []CheckAnswer // by slot in the list of members
+}
+
+// hasBudgets reports whether work is limited. A cluster of one has no other member to protect.
+func (m *Machine) hasBudgets() bool {
+	return m.level >= level.Budgets && len(m.members.list.Members) > 1
+}
+
+// limit returns how much work may be outstanding. A check takes about two latencies to end, and a
+// busy member must not run out of budget meanwhile.
+func (b *budgets) limit() time.Duration { return baseBudget + 2*b.latency }
+
+// OverBudget reports whether the member's transactions have to wait for the end of a check.
+func (m *Machine) OverBudget(member int) bool {
+	// After a change of members, some transaction must be applied to begin the check anew.
+	return m.hasBudgets() && !m.switching() && m.members.get(member).budget.owed >= m.budgets.limit()
+}
+
+// Admits reports whether the member's transaction at the given position of its event may be applied
+// now. If not, the caller must skip it and the rest of the event.
+func (m *Machine) Admits(member, position int, tx []byte) bool {
+	if !m.OverBudget(member) {
+		return true
+	}
+
+	d := newDecoder(tx, m.level, nil)
+	d.salt()
+	d.header()
+	return position == 0 && d.atCaughtUp()
+}
+
+// BudgetCheck returns the open check, or nil.
+func (m *Machine) BudgetCheck() *BudgetCheck {
+	if m.budgets.check == 0 || !m.hasBudgets() {
+		return nil
+	}
+
+	check := &BudgetCheck{Index: m.budgets.check, Work: m.budgets.timed.checked}
+	for _, member := range m.members.list.Members {
+		budget := &m.members.get(member.Number).budget
+		check.Work += budget.checked
+		check.Answers = append(check.Answers, budget.answer)
+	}
+	return check
+}
+
+// bill adds the work that the transaction has done since the last call to a balance.
+func (m *Machine) bill(b *balance) {
+	price := m.meter.take()
+	if price == 0 || !m.hasBudgets() {
+		return
+	}
+
+	b.owed += price
+	if b.owed >= checkAt && m.budgets.check == 0 {
+		m.beginCheck()
+	}
+}
+
+// mayRunTimers reports whether the budget allows more of the work that has come due with time.
+func (m *Machine) mayRunTimers() bool {
+	return !m.hasBudgets() || m.budgets.timed.owed+m.meter.unbilled < m.budgets.limit()
+}
+
+func (b *budgets) eachBalance(f func(*balance)) {
+	f(&b.timed)
+	for _, n := range b.members.nodes {
+		f(&n.budget.balance)
+	}
+}
+
+// beginCheck begins a check that covers all outstanding work. It replaces an open one.
+func (m *Machine) beginCheck() {
+	m.budgets.check = m.index
+	m.budgets.eachBalance(func(b *balance) { b.checked = b.owed })
+
+	for _, n := range m.members.nodes {
+		n.budget.answer = NoAnswer
+	}
+}
+
+func (c *CaughtUp) apply(m *Machine, res *Result) Outcome {
+	own := &m.members.nodes[res.Node].budget
+	if c.Check != m.budgets.check || c.Answer <= own.answer {
+		return Applied // late answers are normal, and must not count as refused commands
+	}
+	own.answer = c.Answer
+	own.latency = c.Latency
+
+	var latencies []time.Duration
+	goOn := 0
+	for _, n := range m.members.nodes {
+		if n.budget.answer != NoAnswer {
+			latencies = append(latencies, n.budget.latency)
+			goOn += oneIf(n.budget.answer == GoOn)
+		}
+	}
+	if len(latencies) < len(m.members.list.Members) && goOn < m.members.list.Size().Quorum() {
+		return Applied
+	}
+
+	// Most of the answers come from correct members, so faulty ones cannot choose the median.
+	slices.Sort(latencies)
+	m.budgets.latency = latencies[len(latencies)/2]
+	m.bill(&own.balance)
+	m.endCheck()
+
+	// Timers that waited for the budget go on at once, since no other transaction may follow.
+	m.runTimers(res)
+	m.bill(&m.budgets.timed)
+	return Applied
+}
+
+// endCheck removes the checked work from all balances, and begins the next check if one is due.
+func (m *Machine) endCheck() {
+	var most time.Duration
+	m.budgets.eachBalance(func(b *balance) {
+		*b = balance{owed: b.owed - b.checked}
+		most = max(most, b.owed)
+	})
+
+	m.budgets.check = 0
+	if most >= checkAt {
+		m.beginCheck()
+	}
+}

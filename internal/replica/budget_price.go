@@ -1,0 +1,103 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/foxmq/foxmq/internal/mqtt/topic"
+)
+
+// The state machine counts its work at fixed prices, which are roughly the processor time that a
+// step takes on a node. They need not be exact: a price that is too high causes more checks, and one
+// that is too low lets others wait longer (budget.go).
+//
+// The prices are part of the machine level. What a transaction counts must depend only on the
+// replicated state, never on caches, on the order of a map or on the last Flush. Every loop whose
+// length the transaction's own size does not bound has to count its steps.
+const (
+	transactionPrice = time.Microsecond
+	bytePrice        = time.Nanosecond        // a byte that is copied or hashed
+	parsePrice       = 20 * time.Nanosecond   // a byte of a command with lists, or of a filter
+	keyBytePrice     = 2 * time.Microsecond   // a byte of a command with public keys or signatures
+	stepPrice        = 25 * time.Nanosecond   // an item that is examined
+	recipientPrice   = 100 * time.Nanosecond  // a subscription or queue that matches a message
+	deliveryPrice    = 200 * time.Nanosecond  // a delivery that is queued, sent or removed
+	jobPrice         = 500 * time.Nanosecond  // a job that is added, moved or removed
+	recordPrice      = 4 * time.Microsecond   // a session, subscription or the like that changes
+	bridgePrice      = 100 * time.Microsecond // a bridge whose configuration every node reads again
+
+	// A large record is hashed again after a change, but at most once between two votes, however often
+	// it changes. So each change counts only one byte in this many.
+	rehashDivisor = 32
+)
+
+// meter counts the work of the current transaction.
+type meter struct {
+	billed   time.Duration // already added to a balance
+	unbilled time.Duration
+}
+
+func (t *meter) count(steps int, price time.Duration) { t.unbilled += time.Duration(steps) * price }
+
+// countRehash counts a change of a record of the given size in bytes.
+func (t *meter) countRehash(size int) { t.count(size/rehashDivisor, bytePrice) }
+
+// countDecoding counts the decoding of a command, and the checks that grow with its size.
+func (t *meter) countDecoding(command []byte) {
+	if len(command) == 0 {
+		return
+	}
+
+	switch command[0] {
+	case kindPublish, kindPublishOnce, kindPiece, kindImport, kindResend, kindInstructions:
+		t.count(len(command), bytePrice)
+	case kindRise, kindApprove, kindConfirm:
+		t.count(len(command), keyBytePrice)
+	case kindPut, kindBan, kindUnban, kindSetQuota, kindSetQueue:
+		t.count(len(command), parsePrice)
+		t.count(1, recordPrice)
+	default:
+		t.count(len(command), parsePrice)
+	}
+}
+
+// take returns the work that was counted since the last call.
+func (t *meter) take() time.Duration {
+	price := t.unbilled
+	t.billed += price
+	t.unbilled = 0
+	return price
+}
+
+// Price returns the counted work of the last transaction, including what had come due before it.
+func (m *Machine) Price() time.Duration { return m.meter.billed + m.meter.unbilled }
+
+// countMessage counts the hashing of a published message, and the search for its recipients.
+func (m *Machine) countMessage(msg *Message) {
+	wildcards := m.sessions.filters.WithPlus() + m.groups.filters.WithPlus() + m.parking.filters.WithPlus() +
+		m.work.dropping.WithPlus() + m.work.refusing.WithPlus() + m.bridges.filters.WithPlus()
+
+	m.meter.count(msg.size()-messageOverhead, bytePrice)
+	if wildcards > 0 {
+		m.meter.count(topic.MatchSteps(msg.Topic, wildcards), stepPrice)
+	}
+}
+
+// countConnection counts the beginning or the end of a session's connection.
+func (m *Machine) countConnection(s *session) {
+	m.meter.count(1, recordPrice)
+	m.meter.count(len(s.client)+len(s.user), bytePrice)
+	m.meter.count(len(s.subscriptions)+len(s.workers())+len(s.queue.movable), recipientPrice)
+	m.meter.count(s.subscriptionBytes/levelOverhead, stepPrice)
+}
+
+// countFilter counts a subscription or queue that is added or removed.
+func (t *meter) countFilter(filter string) {
+	t.count(1, recordPrice)
+	t.count(len(filter), parsePrice)
+}
+
+// touchBridge marks a bridge's record as changed, and counts that.
+func (m *Machine) touchBridge(b *bridge) {
+	m.changes.touch(b)
+	m.meter.countRehash(len(b.Config) + len(b.Note) + (len(b.offsets)+len(b.replaced))*MaxBridgeSource)
+}
