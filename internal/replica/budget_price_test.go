@@ -1,0 +1,493 @@
+package replica_test
+
+import (
+	"fmt"
+	"math"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/addressbook"
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// priced is a machine of four members that is built up for one costly command. Connection 1 of member
+// 0 belongs to the persistent session "own", and member 1 has the crowd.
+type priced struct {
+	*replica.Machine
+	t       testing.TB
+	now     int64
+	headers [4]replica.Header
+	res     replica.Result
+	clients uint64
+}
+
+func newPriced(t testing.TB) *priced {
+	p := &priced{Machine: replica.New(4, replica.DefaultLimits), t: t, now: second}
+	p.Raise(level.Highest)
+	for i := range p.headers {
+		p.headers[i].Incarnation = 1
+	}
+	p.must(0, &replica.Connect{Connection: 1, ClientID: "own", User: "ann", Expiry: 3600})
+	return p
+}
+
+func (p *priced) encode(member int, cmd replica.Command) []byte {
+	tx := cmd.Append(p.headers[member].Append(nil))
+	if _, unnumbered := cmd.(*replica.CaughtUp); !unnumbered {
+		p.headers[member].Number++
+	}
+	return tx
+}
+
+func (p *priced) must(member int, cmd replica.Command) {
+	p.t.Helper()
+	p.Apply(p.now, member, p.encode(member, cmd), &p.res)
+	if p.res.Outcome != replica.Applied {
+		p.t.Fatalf("%T has the outcome %d", cmd, p.res.Outcome)
+	}
+}
+
+// subscription returns the command that subscribes a connection to filters of one kind.
+func subscription(connection uint64, filters ...string) *replica.Subscribe {
+	cmd := &replica.Subscribe{Connection: connection}
+	for _, filter := range filters {
+		cmd.Subscriptions = append(cmd.Subscriptions, replica.Subscription{Filter: filter, QoS: 1})
+	}
+
+	switch {
+	case strings.HasPrefix(filters[0], "$queue/"):
+		cmd.Queues = &replica.QueueTerms{Window: 1024, Settings: replica.QueueSettings{Prefetch: 1024}}
+	case strings.HasPrefix(filters[0], "$foxmq/claim/"):
+		cmd.Lease = &replica.Lease{}
+	}
+	return cmd
+}
+
+func series(n int, format string) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprintf(format, i))
+	}
+	return names
+}
+
+// crowd connects n clients to a member, and then calls f, if it is set, with each connection.
+func (p *priced) crowd(member, n int, like replica.Connect, f func(connection uint64)) {
+	for range n {
+		p.clients++
+		like.Connection = p.clients + 100
+		like.ClientID = fmt.Sprint("client", p.clients)
+		p.must(member, &like)
+		if f != nil {
+			f(like.Connection)
+		}
+	}
+}
+
+func (p *priced) subscribers(n int, filter string) {
+	p.crowd(1, n, replica.Connect{User: "crowd", Expiry: 60}, func(c uint64) { p.must(1, subscription(c, filter)) })
+}
+
+func (p *priced) sleepers(n int, filter string) {
+	p.crowd(1, n, replica.Connect{User: "crowd", Expiry: 60}, func(c uint64) {
+		p.must(1, subscription(c, filter))
+		p.must(1, &replica.End{Connection: c})
+	})
+}
+
+// news returns a message on the topic t that expires after a second.
+func news() *replica.Publish {
+	return &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t", QoS: 1, HasExpiry: true, Expiry: 1}}
+}
+
+// backlog subscribes the session "own" to a filter, and publishes n messages.
+func (p *priced) backlog(n int, filter string) {
+	p.must(0, subscription(1, filter))
+	for range n {
+		p.must(0, news())
+	}
+}
+
+func (p *priced) retain(n int, format string) {
+	for _, name := range series(n, format) {
+		cmd := news()
+		cmd.Message.Topic = name
+		cmd.Message.Retain = true
+		cmd.Message.Payload = []byte("x")
+		p.must(0, cmd)
+	}
+}
+
+// bridge makes the bridge b, which member 0 owns, and returns its term.
+func (p *priced) bridge() uint64 {
+	p.must(0, &replica.SetBridges{Specs: []replica.BridgeSpec{{Name: "b"}}})
+	p.must(0, &replica.SteerBridge{Name: "b", Action: replica.Claim})
+	return p.Index()
+}
+
+// later returns a command that is applied after everything has expired.
+func (p *priced) later(cmd replica.Command) replica.Command {
+	p.now += 100 * second
+	return cmd
+}
+
+// nextList gives the members keys, and returns a list with n more, and the last one's statement.
+func (p *priced) nextList(n int) (*membership.List, *event.LevelPromise) {
+	book, keys, err := addressbook.Generate(series(4+n, "host%d:1"))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	present := membership.Founding(book.Keys()[:4])
+	p.SetMembers(present)
+
+	var joining []membership.Member
+	for _, key := range book.Keys()[4:] {
+		joining = append(joining, membership.Member{Number: -1, Key: key})
+	}
+	next, err := present.Next(nil, joining)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	ready, err := membership.SignReady(next, keys[3+n], p.now)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return next, ready
+}
+
+func takeover(user string, clean bool) replica.Command {
+	return &replica.Connect{Connection: 2, ClientID: "own", User: user, Expiry: 3600, Clean: clean}
+}
+
+// costlyCommand prepares a state of size n, and returns the command that is costly in it.
+type costlyCommand func(p *priced, n int) replica.Command
+
+// constantCommands cost the same in a state of any size.
+var constantCommands = map[string]costlyCommand{
+	"Connect resumes a backlog": func(p *priced, n int) replica.Command {
+		p.backlog(n, "t")
+		return takeover("ann", false)
+	},
+	"End leaves a backlog": func(p *priced, n int) replica.Command {
+		p.backlog(n, "$share/g/t")
+		return &replica.End{Connection: 1, HasUnsent: true}
+	},
+	"Publish beside other subscriptions": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "u")
+		return news()
+	},
+	"Publish to a large group": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "$share/g/t")
+		return news()
+	},
+	"Release among many": func(p *priced, n int) replica.Command {
+		for id := range uint16(n) {
+			p.must(0, &replica.Publish{Connection: 1, PacketID: id + 1, Message: replica.Message{Topic: "t", QoS: 2}})
+		}
+		return &replica.Release{Connection: 1, PacketID: 1}
+	},
+	"Subscribe to more than a batch of retained messages": func(p *priced, n int) replica.Command {
+		p.retain(20*n, "r/%05d")
+		return subscription(1, "#")
+	},
+	"Replay of a batch": func(p *priced, n int) replica.Command {
+		p.retain(20*n, "r/%05d")
+		p.must(0, subscription(1, "#"))
+		return &replica.Replay{Connection: 1, Index: p.Index()}
+	},
+	"Ban beside clients": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "t")
+		return &replica.Ban{Target: replica.BanTarget{Kind: replica.BanUser, Value: "crowd"}}
+	},
+	"Unban among many": func(p *priced, n int) replica.Command {
+		for _, user := range series(n, "%d") {
+			p.must(0, &replica.Ban{Target: replica.BanTarget{Kind: replica.BanUser, Value: user}})
+		}
+		return &replica.Unban{Target: replica.BanTarget{Kind: replica.BanUser, Value: "0"}}
+	},
+	"Put beside clients": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "t")
+		return &replica.Put{Key: "user/crowd", Value: []byte("{}"), If: replica.Always}
+	},
+	"SetQuota beside clients": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "t")
+		return &replica.SetQuota{User: "crowd"}
+	},
+	"CancelTimer among many": func(p *priced, n int) replica.Command {
+		cmd := news()
+		cmd.Instructions = &replica.Instructions{Timer: &replica.Timer{Delay: time.Hour}}
+		for range n {
+			p.must(0, cmd)
+		}
+		return &replica.CancelTimer{ID: 1}
+	},
+	"Confirm with a wrong signature": func(p *priced, n int) replica.Command {
+		list, ready := p.nextList(n / 10)
+		p.must(0, &replica.Approve{List: list, Until: math.MaxInt64})
+		ready.Time--
+		return &replica.Confirm{List: list.Digest(), Promise: *ready}
+	},
+}
+
+// linearCommands cost in proportion to the size of the state.
+var linearCommands = map[string]costlyCommand{
+	"Connect discards a backlog": func(p *priced, n int) replica.Command {
+		p.backlog(n, "t")
+		return takeover("ann", true)
+	},
+	"Connect of another user": func(p *priced, n int) replica.Command {
+		p.backlog(n, "t")
+		return takeover("bob", false)
+	},
+	"Connect of another user is refused": func(p *priced, n int) replica.Command {
+		p.backlog(n, "t")
+		p.must(0, &replica.SetQuota{User: "bob"})
+		return takeover("bob", false)
+	},
+	"Connect with shared subscriptions": func(p *priced, n int) replica.Command {
+		p.must(0, subscription(1, series(n, "$share/g/%d")...))
+		return takeover("ann", false)
+	},
+	"Connect with jobs": func(p *priced, n int) replica.Command {
+		p.backlog(n, "$queue/q/t")
+		return takeover("ann", false)
+	},
+	"End with claims": func(p *priced, n int) replica.Command {
+		p.must(0, subscription(1, series(n, "$foxmq/claim/%d")...))
+		return &replica.End{Connection: 1}
+	},
+	"End with a will": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "t")
+		p.must(0, &replica.Connect{Connection: 2, ClientID: "other", Will: &news().Message})
+		return &replica.End{Connection: 2, PublishWill: true}
+	},
+	"End moves shared deliveries": func(p *priced, n int) replica.Command {
+		p.backlog(n, "$share/g/t")
+		p.subscribers(n, "$share/g/t")
+		return &replica.End{Connection: 1}
+	},
+	"Disconnect ends subscriptions": func(p *priced, n int) replica.Command {
+		p.must(0, subscription(1, series(n, "%d")...))
+		return &replica.Disconnect{ClientID: "own", EndSession: true}
+	},
+	"Publish to sleepers": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		return news()
+	},
+	"Publish at QoS 0 to sleepers": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		return &replica.Publish{Connection: 1, Message: replica.Message{Topic: "t"}}
+	},
+	"Publish to full sessions": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		p.must(0, &replica.SetQuota{User: "crowd"})
+		return news()
+	},
+	"Publish to a full group": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "$share/g/t")
+		p.must(0, &replica.SetQuota{User: "crowd"})
+		return news()
+	},
+	"Publish to groups": func(p *priced, n int) replica.Command {
+		p.must(0, subscription(1, series(n, "$share/%d/t")...))
+		return news()
+	},
+	"Publish to queues": func(p *priced, n int) replica.Command {
+		p.must(0, subscription(1, series(n, "$queue/%d/t")...))
+		return news()
+	},
+	"Publish to bookmarks": func(p *priced, n int) replica.Command {
+		p.crowd(1, n, replica.Connect{Expiry: 60}, func(c uint64) {
+			cmd := subscription(c, "t")
+			cmd.From = &replica.Start{}
+			p.must(1, cmd)
+			p.must(1, &replica.Recall{Connection: c, Version: p.Index(), Near: true})
+		})
+		return news()
+	},
+	"Publish nearly matches wildcards": func(p *priced, n int) replica.Command {
+		levels := strings.NewReplacer("0", "a/", "1", "+/")
+		for _, bits := range series(n, "%011bx") {
+			p.must(0, subscription(1, levels.Replace(bits)))
+		}
+		return &replica.Publish{Connection: 1, Message: replica.Message{Topic: strings.Repeat("a/", 11)}}
+	},
+	"Publish finds expired deliveries": func(p *priced, n int) replica.Command {
+		p.sleepers(1, "t")
+		p.backlog(n, "u")
+		p.now += 2 * second
+		return news()
+	},
+	"Piece completes a broadcast": func(p *priced, n int) replica.Command {
+		p.sleepers(10*n, "t")
+		cmd := news()
+		cmd.Message.Payload = make([]byte, replica.PieceSize)
+		p.must(0, new(replica.PieceOf(cmd.Append(nil), 0)))
+		return new(replica.PieceOf(cmd.Append(nil), 1))
+	},
+	"Piece begins a long message": func(_ *priced, n int) replica.Command {
+		return &replica.Piece{Total: n << 14, Data: make([]byte, replica.PieceSize)}
+	},
+	"Import to sleepers": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		return &replica.Import{Name: "b", Term: p.bridge(), Message: news().Message}
+	},
+	"Resend to sleepers": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		p.retain(1, replica.RefusedTopics("b")+"%d")
+		return &replica.Resend{Name: "b", ID: "0", Message: news().Message}
+	},
+	"Subscribe to many filters": func(_ *priced, n int) replica.Command {
+		return subscription(1, series(n, "%d")...)
+	},
+	"Subscribe passes over retained messages": func(p *priced, n int) replica.Command {
+		p.retain(n, "%d/a")
+		return subscription(1, "+/b")
+	},
+	"Unsubscribe from groups": func(p *priced, n int) replica.Command {
+		p.must(0, subscription(1, series(n, "$share/%d/t")...))
+		return &replica.Unsubscribe{Connection: 1, Filters: series(n, "$share/%d/t")}
+	},
+	"Recall sends parked messages": func(p *priced, n int) replica.Command {
+		cmd := subscription(1, "t")
+		cmd.From = &replica.Start{}
+		p.must(0, cmd)
+		version := p.Index()
+		p.must(0, &replica.Recall{Connection: 1, Version: version, Near: true})
+		p.backlog(n, "u")
+		return &replica.Recall{Connection: 1, Version: version, To: replica.Start{Index: version + 2}}
+	},
+	"Ack gets a large job": func(p *priced, n int) replica.Command {
+		p.backlog(1024, "$queue/q/t")
+		cmd := news()
+		cmd.Message.Payload = make([]byte, n<<10)
+		p.must(0, cmd)
+		return &replica.Ack{Connection: 1, Done: []uint64{0}}
+	},
+	"SetQueue with workers": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "$queue/q/t")
+		return &replica.SetQueue{Name: "q"}
+	},
+	"SetQueue takes over jobs": func(p *priced, n int) replica.Command {
+		p.backlog(n, "$queue/q/t")
+		return &replica.SetQueue{Name: "q", AtLimit: replica.RefuseNew}
+	},
+	"RemoveQueue with jobs": func(p *priced, n int) replica.Command {
+		p.backlog(n, "$queue/q/t")
+		return &replica.RemoveQueue{Name: "q"}
+	},
+	"SetBridges": func(_ *priced, n int) replica.Command {
+		cmd := &replica.SetBridges{}
+		for _, name := range series(n/10, "b%03d") {
+			cmd.Specs = append(cmd.Specs, replica.BridgeSpec{Name: name})
+		}
+		return cmd
+	},
+	"SteerBridge changes a large record": func(p *priced, n int) replica.Command {
+		term := p.bridge()
+		for _, source := range series(n, "%0500d") {
+			p.must(0, &replica.Import{Name: "b", Term: term, Source: source, Message: news().Message})
+		}
+		return &replica.SteerBridge{Name: "b", Action: replica.Pause}
+	},
+	"SteerBridge passes over retained messages": func(p *priced, n int) replica.Command {
+		p.bridge()
+		p.retain(n, replica.RefusedTopics("b")+"%d/x")
+		return &replica.SteerBridge{Name: "b", Action: replica.Discard}
+	},
+	"Approve a long list": func(p *priced, n int) replica.Command {
+		list, _ := p.nextList(n / 4)
+		return &replica.Approve{List: list, Until: math.MaxInt64}
+	},
+	"Rise with many promises": func(_ *priced, n int) replica.Command {
+		return &replica.Rise{Level: 99, Promises: slices.Repeat([]event.LevelPromise{{Level: 99}}, n/4)}
+	},
+	"Suspect ends connections": func(p *priced, n int) replica.Command {
+		p.subscribers(n, "t")
+		cmd := &replica.Suspect{Member: 1, Incarnation: 1}
+		p.must(2, cmd)
+		p.must(3, cmd)
+		return cmd
+	},
+	"Tick after a restart": func(p *priced, n int) replica.Command {
+		p.crowd(0, n, replica.Connect{Will: &news().Message}, nil)
+		p.headers[0] = replica.Header{Incarnation: 2}
+		return &replica.Tick{}
+	},
+	"Tick when sessions expire": func(p *priced, n int) replica.Command {
+		p.sleepers(n, "t")
+		return p.later(&replica.Tick{})
+	},
+	"Tick when retained messages expire": func(p *priced, n int) replica.Command {
+		p.retain(n, "%d")
+		return p.later(&replica.Tick{})
+	},
+	"CaughtUp when jobs expire": func(p *priced, n int) replica.Command {
+		p.must(0, &replica.SetQueue{Name: "q", Filter: "t"})
+		p.backlog(n, "u")
+		return p.later(&replica.CaughtUp{Check: 1, Answer: replica.Reached})
+	},
+}
+
+// measure applies the command in a state of size n. It returns the counted work, and the bytes that
+// were allocated, which do not depend on what the machine counts.
+func (c costlyCommand) measure(t *testing.T, n int) (price time.Duration, allocated uint64) {
+	p := newPriced(t)
+	tx := p.encode(0, c(p, n))
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	p.Apply(p.now, 0, tx, &p.res)
+	p.res.AppendDigest(nil)
+	runtime.ReadMemStats(&after)
+	return p.Price(), after.TotalAlloc - before.TotalAlloc
+}
+
+// The worst case of each command is counted, and grows no faster than the state.
+func TestWorstPrices(t *testing.T) {
+	const small, large = 250, 1000
+	check := func(commands map[string]costlyCommand, least, most float64) {
+		for name, command := range commands {
+			t.Run(name, func(t *testing.T) {
+				base, _ := command.measure(t, small)
+				price, allocated := command.measure(t, large)
+
+				if growth := float64(price) / float64(base); growth < least || growth > most {
+					t.Errorf("the price grows from %v to %v, want by a factor of %v to %v", base, price, least, most)
+				}
+				if allocated > 8*uint64(price)+64<<10 {
+					t.Errorf("it allocates %d bytes, but counts only %v", allocated, price)
+				}
+			})
+		}
+	}
+
+	check(constantCommands, 0.99, 1.01)
+	check(linearCommands, 2.5, 4.5)
+}
+
+// BenchmarkPrices compares the time that each costly command takes with its price.
+func BenchmarkPrices(b *testing.B) {
+	for _, commands := range []map[string]costlyCommand{constantCommands, linearCommands} {
+		for name, command := range commands {
+			b.Run(name, func(b *testing.B) {
+				fastest := math.Inf(1)
+				for b.Loop() {
+					p := newPriced(b)
+					tx := p.encode(0, command(p, 1000))
+
+					began := time.Now()
+					p.Apply(p.now, 0, tx, &p.res)
+					p.res.AppendDigest(nil)
+					fastest = min(fastest, float64(time.Since(began))/float64(p.Price()))
+				}
+				b.ReportMetric(fastest, "time/price")
+			})
+		}
+	}
+}
