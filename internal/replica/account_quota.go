@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 )
@@ -35,6 +36,7 @@ type quota struct {
 	recordState
 	user   string
 	limits Amounts
+	author Author
 }
 
 // Append implements Command.
@@ -67,13 +69,22 @@ func (d *decoder) setQuota() *SetQuota {
 	return c
 }
 
-func (c *SetQuota) apply(m *Machine, _ *Result) Outcome {
+func (c *SetQuota) apply(m *Machine, res *Result) Outcome {
+	// JSON cannot carry such a name, so no operator could remove the quota.
+	if m.level >= level.Authors && !utf8.ValidString(c.User) {
+		return Invalid
+	}
+	return m.setQuota(c, m.author(res.Node))
+}
+
+func (m *Machine) setQuota(c *SetQuota, by Author) Outcome {
 	a := m.accounts.pin(Holder{UserHolder, c.User})
 	defer m.accounts.unpin(a)
 	q := cmp.Or(a.quota, &quota{user: c.User, limits: AllAmounts(NoQuota)})
 	for p, limit := range c.Limits {
-		if limit != SameQuota {
+		if limit != SameQuota && limit != q.limits[p] {
 			q.limits[p] = limit
+			q.author = by
 		}
 	}
 	switch {
@@ -93,11 +104,16 @@ func (c *SetQuota) apply(m *Machine, _ *Result) Outcome {
 
 func (q *quota) appendKey(dst []byte) []byte { return append(append(dst, recordQuota), q.user...) }
 
-func (q *quota) appendValue(dst []byte) []byte { return appendQuota(dst, q.user, &q.limits, NoQuota) }
+func (q *quota) appendValue(dst []byte) []byte {
+	return appendQuota(appendAuthors(dst, q.author), q.user, &q.limits, NoQuota)
+}
 
 func (l *loader) quota() record {
+	var author Author
+	l.authors(&author)
+
 	c, m := l.setQuota(), l.machine
-	if l.Err != nil || !l.check(c.apply(m, nil) == Applied, "too many quotas") {
+	if l.Err != nil || !l.check(m.setQuota(c, author) == Applied, "too many quotas") {
 		return nil
 	}
 	a := m.accounts.byHolder[Holder{UserHolder, c.User}]
@@ -112,6 +128,7 @@ type AccountView struct {
 	Holder
 	Held    Amounts
 	Quota   Amounts // NoQuota for a pool without a quota
+	Author  Author  // of the quotas
 	Fullest int64   // the holder's highest usage of any pool or quota, in millionths of the limit
 }
 
@@ -119,11 +136,21 @@ func (m *Machine) viewAccount(a *account) AccountView {
 	v := AccountView{Holder: a.Holder, Held: a.held, Quota: AllAmounts(NoQuota)}
 	if a.quota != nil {
 		v.Quota = a.quota.limits
+		v.Author = a.quota.author
 	}
 	for p := range Pools {
 		v.Fullest = max(v.Fullest, v.Held[p]*1e6/max(1, min(v.Quota[p], m.limits.Size(p))))
 	}
 	return v
+}
+
+// Quotas calls f for each user who has quotas, in no particular order.
+func (m *Machine) Quotas(f func(user string, by Author)) {
+	for _, a := range m.accounts.byHolder {
+		if a.quota != nil {
+			f(a.quota.user, a.quota.author)
+		}
+	}
 }
 
 // ViewAccount returns a holder's account, which may be empty.

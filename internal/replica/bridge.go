@@ -30,6 +30,10 @@ type BridgeSpec struct {
 	Filters []string // topic filters of the messages that the bridge sends
 }
 
+func (s *BridgeSpec) equal(t *BridgeSpec) bool {
+	return s.Name == t.Name && s.Config == t.Config && s.Sends == t.Sends && slices.Equal(s.Filters, t.Filters)
+}
+
 // Bridge is the replicated state of a connection to a remote system (docs/bridges.md). One node at a time owns the bridge. The owner sends
 // the messages of the stream to the remote system, starting at the bridge's position.
 type Bridge struct {
@@ -43,6 +47,10 @@ type Bridge struct {
 	Note     string // data that the owner stores for the next owner
 
 	InStepAt uint64 // the last index at which the bridge's copies of the remote retained messages were up to date; 0 if they never were
+
+	// These are separate, so that pausing a suspicious bridge does not hide who configured it.
+	Author    Author // last changed the BridgeSpec
+	SteeredBy Author // last paused or resumed the bridge
 }
 
 // Loss is a range of indexes that a bridge has skipped.

@@ -75,7 +75,7 @@ type Import struct {
 	Message Message
 }
 
-func (c *SetBridges) apply(m *Machine, _ *Result) Outcome {
+func (c *SetBridges) apply(m *Machine, res *Result) Outcome {
 	m.meter.count(len(m.bridges.byName)+len(c.Specs), bridgePrice)
 
 	old := m.bridges.byName
@@ -87,6 +87,10 @@ func (c *SetBridges) apply(m *Machine, _ *Result) Outcome {
 			b = m.bridges.add(spec.Name)
 		}
 		delete(old, spec.Name)
+		if !b.equal(spec) {
+			b.Author = m.author(res.Node)
+		}
+
 		switch {
 		case !spec.Sends:
 			m.loseBacklog(b, m.index, ByOperator)
@@ -140,7 +144,10 @@ func (c *SteerBridge) apply(m *Machine, res *Result) Outcome {
 		m.loseBacklog(b, to, c.Cause)
 		b.skip(to, c.Cause)
 	case Pause, Resume:
-		b.Paused = c.Action == Pause
+		if pause := c.Action == Pause; pause != b.Paused {
+			b.Paused = pause
+			b.SteeredBy = m.author(res.Node)
+		}
 	case Discard:
 		m.discardRetained(RefusedTopics(b.Name) + "+")
 	}

@@ -113,6 +113,7 @@ func (d *decoder) offset() (source string, o Offset) {
 func (b *bridge) appendKey(dst []byte) []byte { return append(append(dst, recordBridge), b.Name...) }
 
 func (b *bridge) appendValue(dst []byte) []byte {
+	dst = appendAuthors(dst, b.Author, b.SteeredBy)
 	dst = append(appendString(b.append(dst), b.Note), bit(b.Paused, 1))
 	dst = appendNumbers(dst, b.Term, uint64(b.Owner), b.Position, b.Lost, uint64(len(b.Losses)))
 	for _, l := range b.Losses {
@@ -126,6 +127,9 @@ func (b *bridge) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) bridge() record {
+	var author, steeredBy Author
+	l.authors(&author, &steeredBy)
+
 	m := l.machine
 	spec := l.bridgeSpec()
 	if !l.check(m.level >= level.Queues && len(m.bridges.byName) < MaxBridges, "too many bridges, or a bridge below machine level 6") {
@@ -133,6 +137,8 @@ func (l *loader) bridge() record {
 	}
 	b := m.bridges.add(spec.Name)
 	m.bridges.specify(b, &spec)
+	b.Author = author
+	b.SteeredBy = steeredBy
 	b.Note = string(l.Block(MaxBridgeNote))
 	b.Paused, b.Term, b.Owner, b.Position, b.Lost = l.flags(2) != 0, l.Uvarint(), l.node(), l.Uvarint(), l.Uvarint()
 	l.check(b.Term <= m.index && (b.Term != 0 || b.Owner == 0), "a bridge's term is in the future, or it has an owner but no term")

@@ -23,6 +23,7 @@
 //	limits, account*    limits on the state, and each user's shares and quotas
 //	budget*             counted work, and the limit on each member's outstanding work
 //	ban*, keyvalue      bans, and values that operators store, such as users
+//	author              the member that last changed a user, quota, queue or bridge
 //	bridge*             bridges to remote systems
 //	members*            members that join, leave or are declared dead
 //	clock*              consensus time, deadlines, and the running clock, which leaves out stalls

@@ -56,6 +56,9 @@ func (m *Machine) raise(to uint64) {
 	if m.level < level.Queues && to >= level.Queues {
 		m.resetRetainedBodies()
 	}
+	if m.level < level.Authors && to >= level.Authors {
+		m.startAuthors()
+	}
 	m.level = to
 	m.findUnconverted()
 }

@@ -14,6 +14,8 @@ type memberSet struct {
 	list   *membership.List               // see SetMembers
 	nodes  []*node                        // by member number, including former members
 	signed func(*event.LevelPromise) bool // see Trust
+
+	authorsSince authorsSince
 }
 
 // node is the state of one member: its counters and the live connections of its latest incarnation (run of its process).
@@ -210,4 +212,5 @@ func (m *Machine) Resettle(members int) {
 		e.Node, stored.KeyValue = 0, &e
 		m.changes.touch(stored)
 	}
+	m.forgetAuthors()
 }

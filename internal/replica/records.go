@@ -68,6 +68,7 @@ const (
 	recordWorker    = 41
 	recordJob       = 42
 	recordQuota     = 50
+	recordAuthors   = 55
 	recordClock     = 60
 	recordOnce      = 61
 	recordClaims    = 70

@@ -33,6 +33,7 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 	emitAll(w, m.bans.byTarget)
 	emitAll(w, m.bridges.byName)
 	emitAll(w, m.keyValues.byKey)
+	w.emit(&m.members.authorsSince)
 	for _, a := range m.accounts.byHolder {
 		if a.quota != nil {
 			w.emit(a.quota)

@@ -110,6 +110,7 @@ var recordReaders = [256]func(*loader) record{
 	recordBridge:       (*loader).bridge,
 	recordEntry:        (*loader).entry,
 	recordQuota:        (*loader).quota,
+	recordAuthors:      (*loader).authorsSince,
 	recordClock:        (*loader).runningClock,
 	recordOnce:         (*loader).once,
 	recordClaims:       (*loader).claims,

@@ -218,7 +218,7 @@ func flushing(t *testing.T, lines ...string) func(line string) (changed []string
 
 var recordKinds = map[byte]string{
 	1: "meta", 2: "member", 3: "body", 4: "retained", 5: "session", 6: "subscription", 7: "page", 8: "queued", 9: "group", 10: "ban", 11: "entry",
-	12: "block", 13: "cursor", 32: "tree", 90: "budgets",
+	12: "block", 13: "cursor", 32: "tree", 55: "authors", 90: "budgets",
 }
 
 // TestWhatChanges: only the records that a transaction is about change.

@@ -63,6 +63,7 @@ type workQueue struct {
 	heapIndex // in work.idle
 	QueueSettings
 	account    *account // the account that is charged for the queue
+	author     Author   // created the queue, or last changed its settings
 	policy     QueuePolicy
 	filter     string
 	live, dead lane
@@ -179,6 +180,7 @@ type QueueView struct {
 	AtLimit      QueuePolicy
 	Owner        Holder
 	Refusing     bool // it is full, and refuses publishers
+	Author       Author
 }
 
 // LaneView describes the jobs of a queue, or its dead letters.
@@ -195,7 +197,11 @@ func (m *Machine) ViewWorkQueue(name string) (v QueueView, ok bool) {
 		return v, false
 	}
 	q := l.queue
-	v = QueueView{q.QueueSettings, q.live.name, q.filter, q.live.view(), q.dead.view(), q.dropped, math.MaxInt64, q.policy, q.account.Holder, q.refusing}
+	v = QueueView{
+		QueueSettings: q.QueueSettings, Name: q.live.name, Filter: q.filter, Live: q.live.view(), Dead: q.dead.view(),
+		Dropped: q.dropped, Ends: math.MaxInt64, AtLimit: q.policy, Owner: q.account.Holder, Refusing: q.refusing,
+		Author: q.author,
+	}
 	if q.heapIndex > 0 {
 		v.Ends = q.ends()
 	}

@@ -29,7 +29,7 @@ type RemoveQueue struct {
 	Name string
 }
 
-func (c *SetQueue) apply(m *Machine, _ *Result) Outcome {
+func (c *SetQueue) apply(m *Machine, res *Result) Outcome {
 	// Each queue that an operator creates is charged to its own account. With one account for all of them, a user who fills one queue would
 	// use up the share of the others.
 	q, operator := m.work.byName[c.Name], m.accounts.pin(Holder{OperatorHolder, c.Name})
@@ -41,6 +41,7 @@ func (c *SetQueue) apply(m *Machine, _ *Result) Outcome {
 		return Full
 	case q == nil:
 		q = m.addQueue(c.Name, c.Filter, c.Settings, m.owner(operator))
+		q.author = m.author(res.Node)
 	case c.Filter != "" && c.Filter != q.filter:
 		return Stale
 	}
@@ -51,9 +52,15 @@ func (c *SetQueue) apply(m *Machine, _ *Result) Outcome {
 		q.account = operator
 		m.chargeQueue(q, 1)
 	}
+
+	oldSettings, oldPolicy := q.QueueSettings, q.policy
 	removeFromHeap(&m.work.idle, q.heapIndex) // remove it first, since changing Expiry would break the heap's order
 	q.QueueSettings = c.Settings.or(q.QueueSettings)
 	m.setPolicy(q, c.AtLimit)
+	if q.QueueSettings != oldSettings || q.policy != oldPolicy {
+		q.author = m.author(res.Node)
+	}
+
 	m.watchIdle(q, m.time)
 	for _, l := range q.lanes() {
 		for _, w := range l.workers {

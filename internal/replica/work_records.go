@@ -11,6 +11,7 @@ func (q *workQueue) appendKey(dst []byte) []byte {
 }
 
 func (q *workQueue) appendValue(dst []byte) []byte {
+	dst = appendAuthors(dst, q.author)
 	dst = q.append(appendString(appendString(appendHolder(dst, q.account), q.live.name), q.filter))
 	dst = appendNumbers(dst, q.serial, q.dropped, uint64(q.idleSince))
 	if q.policy == RefuseNew {
@@ -20,6 +21,9 @@ func (q *workQueue) appendValue(dst []byte) []byte {
 }
 
 func (l *loader) workQueue() record {
+	var author Author
+	l.authors(&author)
+
 	m := l.machine
 	holder, c := l.holder(), l.setQueue()
 	l.check(len(m.work.byName) < m.limits.WorkQueues, "too many queues")
@@ -27,6 +31,7 @@ func (l *loader) workQueue() record {
 		return nil
 	}
 	q := m.addQueue(c.Name, c.Filter, c.Settings, m.accounts.of(holder))
+	q.author = author
 	q.serial, q.dropped = l.Uvarint(), l.Uvarint()
 	m.watchIdle(q, l.time())
 	m.setPolicy(q, l.policy())

@@ -69,6 +69,7 @@ func (m *Machine) joinQueue(s *session, want *Subscription, c *Subscribe) mqtt.R
 		return mqtt.QuotaExceeded
 	case l == nil:
 		l = &m.addQueue(name, filter, c.Queues.Settings, m.owner(s.account)).live
+		l.queue.author = m.author(s.conn.Node)
 	}
 	if s.subscriptions[want.Filter] != nil { // it replaces an ordinary subscription from below level.Queues [MQTT-3.8.4-3]
 		m.removeSubscription(s, want.Filter)
