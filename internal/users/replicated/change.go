@@ -46,9 +46,10 @@ func (s *Store) Set(ctx context.Context, name string, change func(*User) error) 
 func (s *Store) update(ctx context.Context, name string, create bool, change func(*User) error) error {
 	for range changeTries {
 		var u User
+		var a *account
 		index := uint64(0)
 		if known := s.find(name); known != nil {
-			a := s.account(known)
+			a = s.account(known)
 			if a == nil {
 				return fmt.Errorf("%w: this program cannot read the user's stored data; a newer release may be able to", ErrInvalid)
 			}
@@ -59,6 +60,7 @@ func (s *Store) update(ctx context.Context, name string, create bool, change fun
 		if err := change(&u); err != nil {
 			return err
 		}
+		u.Earlier = s.earlierAuthors(a, &u)
 		if err := s.put(ctx, name, &u, index); !errors.Is(err, ErrChanged) && !errors.Is(err, ErrUnknown) {
 			return err
 		}

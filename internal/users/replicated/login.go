@@ -150,6 +150,7 @@ func (s *Store) replace(ctx context.Context, r renewal) {
 	}
 	renewed := r.account.User
 	renewed.Hash = users.Hash(r.password)
+	renewed.Earlier = s.earlierAuthors(r.account, &renewed)
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	if err := s.put(ctx, r.user.name, &renewed, r.account.index); err != nil {

@@ -19,6 +19,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/passwords"
@@ -33,7 +34,7 @@ type Config struct {
 	// Put submits a change to the cluster. It returns the outcome after Store.Changed has been called for that change.
 	Put   func(ctx context.Context, cmd *replica.Put) (replica.Outcome, error)
 	Open  func() bool   // reports whether an action that no rule matches is allowed
-	Level func() uint64 // returns the machine level
+	Level func() uint64 // returns the machine level; nil: level.Highest
 	Log   *zap.Logger
 }
 
@@ -73,6 +74,10 @@ type record struct {
 
 // New returns a Store without users.
 func New(config Config) *Store {
+	if config.Level == nil {
+		config.Level = func() uint64 { return level.Highest }
+	}
+
 	s := &Store{config: config, renewals: make(chan renewal, maxRenewals), byName: map[string]*user{}}
 	s.none, _ = newRules(nil)                     // an empty list is always valid
 	s.super, _ = newRules(users.SuperuserRules()) // these are valid
@@ -97,6 +102,7 @@ func onlyRenewed(before, now *account) bool {
 	}
 	old := before.User
 	old.Hash = now.Hash
+	old.Earlier = now.Earlier
 	return reflect.DeepEqual(old, now.User)
 }
 

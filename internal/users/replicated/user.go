@@ -20,12 +20,17 @@ type User struct {
 	Superuser bool         `json:"superuser,omitzero"` // may do everything
 	Rules     []users.Rule `json:"rules,omitempty"`    // if empty, the rules of users.Everyone apply
 	users.Limits
+
+	// Earlier has the members that stored this same user before, with the index of each change.
+	// Without it, one login that renews the hash on another node would hide who added the user.
+	Earlier map[uint8]uint64 `json:"earlier,omitempty"`
 }
 
 // account is a User that is ready for use. It is immutable.
 type account struct {
 	User
 	index uint64          // the stream index of the user's last change
+	node  int             // the member that submitted that change
 	hash  *passwords.Hash // nil: there is no password
 	rules *rules          // nil: the rules of users.Everyone apply
 }
@@ -71,6 +76,7 @@ func readAccount(e *replica.KeyValue) (*account, error) {
 		return nil, err
 	}
 	a.index = e.Index
+	a.node = e.Node
 	return a, nil
 }
 
@@ -82,8 +88,9 @@ const (
 
 // Listed is a user in a list.
 type Listed struct {
-	Name string
-	User // zero if this program does not understand the user
+	Name  string
+	User  // zero if this program does not understand the user
+	Entry *replica.KeyValue
 }
 
 // List returns a page of the users whose names sort after the given one, and whether more follow.
@@ -102,7 +109,7 @@ func (s *Store) List(after string) (page []Listed, more bool) {
 		if bytes += len(r.entry.Value); len(page) == pageUsers || bytes > pageBytes {
 			return page, true
 		}
-		page = append(page, Listed{u.name, cmp.Or(s.account(u), &account{}).User})
+		page = append(page, Listed{u.name, cmp.Or(s.account(u), &account{}).User, r.entry})
 	}
 	return page, false
 }
