@@ -109,7 +109,7 @@ func newBridgeList() *cobra.Command {
 	cmd := newCommand("list", "List the bridges with the node that runs each, and how far behind it is")
 	asJSON := cmd.Flags().Bool("json", false, "show them as JSON")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		var list bridge.Overview
+		var list admin.BridgeList
 		if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges", nil, &list); err != nil {
 			return err
 		}
@@ -120,19 +120,23 @@ func newBridgeList() *cobra.Command {
 	})
 }
 
-func writeBridges(w io.Writer, list *bridge.Overview) error {
-	t := newTable(w, "NAME\tKIND\tSTATE\tNODE\tPLACE\tLAG\tAGE\tDISK\tSENT\tRECEIVED\tREFUSED")
+func writeBridges(w io.Writer, list *admin.BridgeList) error {
+	t := newTable(w, "NAME\tKIND\tSTATE\tNODE\tPLACE\tLAG\tAGE\tDISK\tSENT\tRECEIVED\tREFUSED\tCHANGED BY")
 	for _, b := range list.Bridges {
 		owner, lag := "-", "-\t-"
 		if b.Owner != nil {
 			owner, lag = strconv.Itoa(*b.Owner), fmt.Sprintf("%d\t%.1fs", b.LagMessages, b.LagSeconds)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%d/%d MiB\t%d\t%d\t%d\n",
-			b.Name, b.Kind, b.State, owner, b.Place, lag, b.Bytes>>20, b.Limit>>20, b.Sent, b.Received, b.Refused)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%d/%d MiB\t%d\t%d\t%d\t%s\n",
+			b.Name, b.Kind, b.State, owner, b.Place, lag, b.Bytes>>20, b.Limit>>20, b.Sent, b.Received, b.Refused,
+			formatAuthor(b.ChangedBy))
 	}
 	for _, b := range list.Bridges {
 		if b.Problem != "" {
 			fmt.Fprintf(t, "%s: %s\n", b.Name, b.Problem)
+		}
+		if b.SteeredBy != nil && b.State == "paused" {
+			fmt.Fprintf(t, "%s: paused by node %d\n", b.Name, *b.SteeredBy)
 		}
 		if b.LastRefusal != "" {
 			fmt.Fprintf(t, "%s: last set aside: %s\n", b.Name, b.LastRefusal)

@@ -44,7 +44,7 @@ func newMembers() *cobra.Command {
 			return writeList(cmd.OutOrStdout(), list)
 		})
 	cmd.AddCommand(newMembersAdd(), newMembersRemove(), newMembersReplace(), newMembersApprove(), newMembersWithdraw(), newMembersBook(),
-		newMembersRecover())
+		newMembersRecover(), newMembersChangedBy())
 	return cmd
 }
 

@@ -89,6 +89,10 @@ func (c *change) review(cmd *cobra.Command, present *presentList, next *membersh
 	for _, warning := range warnings {
 		warn(cmd.ErrOrStderr(), warning)
 	}
+	if c.dryRun {
+		reportLeaving(cmd, present, next, false)
+	}
+
 	leaving := membership.Numbers(present.Without(next))
 	if len(leaving) == 0 || c.dryRun || c.yes || !isTerminal(cmd.InOrStdin()) || !isTerminal(cmd.ErrOrStderr()) {
 		return o, nil
@@ -138,6 +142,10 @@ func (c *change) approve(cmd *cobra.Command, present *presentList, book *address
 		}
 		return ""
 	})
+
+	// This comes last, because a member can change things until the next list is in force.
+	defer reportLeaving(cmd, present, next, err == nil && seen.List.ID == next.ID())
+
 	switch {
 	case err != nil:
 		return cmp.Or(refused, hint.With(err, "the approval was given; to see the result, run foxmq members on a member of the new list"))

@@ -40,6 +40,14 @@ func escapeControls(text string) string {
 
 func formatDelay(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }
 
+// formatAuthor formats the number of the member that last changed something, or "-" if unknown.
+func formatAuthor(member *int) string {
+	if member == nil {
+		return "-"
+	}
+	return strconv.Itoa(*member)
+}
+
 func yesNo(is bool) string {
 	if is {
 		return "yes"

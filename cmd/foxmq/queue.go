@@ -27,13 +27,14 @@ func newQueueList() *cobra.Command {
 // writeQueues writes a table of queues. It has the column AT LIMIT only if some queue is set to refuse messages when it is full.
 func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
 	someRefuse := slices.ContainsFunc(list.Queues, func(q admin.Queue) bool { return q.AtLimit == replica.RefuseNew.String() })
-	lastCell := func(atLimit string) string {
+	policyCell := func(atLimit string) string {
 		if someRefuse {
 			return "\t" + atLimit
 		}
 		return ""
 	}
-	t := newTable(cmd.OutOrStdout(), "NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES"+lastCell("AT LIMIT"))
+	t := newTable(cmd.OutOrStdout(),
+		"NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES"+policyCell("AT LIMIT")+"\tCHANGED BY")
 	for _, q := range list.Queues {
 		expires := "-"
 		if !q.ExpiresAt.IsZero() {
@@ -42,8 +43,9 @@ func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
 		if q.Refusing {
 			q.AtLimit = "refusing now"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s%s\n", printable(q.Name), printable(q.Filter),
-			q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped, expires, lastCell(printable(q.AtLimit)))
+		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s%s\t%s\n", printable(q.Name), printable(q.Filter),
+			q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped, expires, policyCell(printable(q.AtLimit)),
+			formatAuthor(q.ChangedBy))
 	}
 	return t.Flush()
 }

@@ -32,20 +32,22 @@ func newQuotaList() *cobra.Command {
 
 // writeAccounts writes a row for each user and pool (a resource that quotas limit), if the user uses some of it or has a quota for it.
 func writeAccounts(w io.Writer, list *admin.AccountList) error {
-	t := newTable(w, "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE")
+	t := newTable(w, "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE\tCHANGED BY")
 	for _, a := range slices.Concat(list.Accounts, list.NodeAccounts) {
 		for _, p := range slices.Concat(list.Pools, list.NodePools) {
 			show := func(n int64) string { return strconv.FormatInt(n, 10) }
 			if p.Bytes {
 				show = formatSize
 			}
-			quota := "-"
+			quota, author := "-", "-"
 			if limit, ok := a.Quota[p.Name]; ok {
 				quota = show(limit)
+				author = formatAuthor(a.ChangedBy)
 			} else if a.Held[p.Name] == 0 {
 				continue
 			}
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", printable(a.Label), printable(p.Name), show(a.Held[p.Name]), quota, show(p.Size))
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
+				printable(a.Label), printable(p.Name), show(a.Held[p.Name]), quota, show(p.Size), author)
 		}
 	}
 	return t.Flush()

@@ -100,13 +100,18 @@ func listClusterUsers(asJSON *bool) adminFunc {
 		if *asJSON {
 			return writeIndented(cmd.OutOrStdout(), all)
 		}
-		t := newTable(cmd.OutOrStdout(), "USER\tMAY DO")
+		t := newTable(cmd.OutOrStdout(), "USER\tMAY DO\tCHANGED BY")
 		for i := range all {
 			may, err := describePermissions(&all[i])
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(t, "%s\t%s\n", printable(all[i].Name), may)
+
+			fmt.Fprintf(t, "%s\t%s\t", printable(all[i].Name), may)
+			for _, member := range all[i].ChangedEarlierBy {
+				fmt.Fprintf(t, "%d,", member)
+			}
+			fmt.Fprintln(t, formatAuthor(all[i].ChangedBy))
 		}
 		return t.Flush()
 	}

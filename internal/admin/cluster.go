@@ -80,6 +80,8 @@ func (s *Server) memberRoutes() []route {
 	return routesIf(s.cfg.Changes != nil,
 		operation("GET /v1/members/book", tokens.Viewer, "The address book of the current members",
 			func(context.Context, *none) (Book, error) { return s.cfg.Changes.Book() }),
+		operation("GET /v1/members/{node}/changed", tokens.Viewer,
+			"The users, bans, quotas, queues and bridges that a member last changed", s.listChanged),
 		operation("PUT /v1/members/approval", tokens.Administrator, "Record this member's approval of the next list of members", ordered(s.approve)),
 		operation("DELETE /v1/members/approval", tokens.Administrator, "Withdraw this member's approval",
 			ordered(func(ctx context.Context, _ *none) (none, error) { return none{}, s.cfg.Changes.Withdraw(ctx) })),

@@ -39,6 +39,7 @@ type Queue struct {
 	Dropped   uint64    `json:"dropped" jsonschema:"messages and dead letters that were dropped because the queue was full"`
 	Refusing  bool      `json:"refusing" jsonschema:"whether the queue is full and refuses publishers"`
 	ExpiresAt time.Time `json:"expires_at,omitzero" jsonschema:"when the queue will be removed, unless a client subscribes to it before"`
+	ChangedBy *int      `json:"changed_by,omitzero" jsonschema:"the member that created the queue or last changed its settings; absent if unknown"`
 }
 
 // QueueList has all queues.
@@ -85,6 +86,7 @@ func (q Queues) List() (QueueList, error) {
 			Name: v.Name, QueueSettings: QueueSettings{v.Filter, v.Messages, v.Bytes, v.Expiry, v.Attempts, v.Prefetch, v.AtLimit.String()},
 			Members: v.Live.Members, Waiting: v.Live.Waiting, InFlight: v.Live.Assigned, Bytes: v.Live.Bytes,
 			Dead: v.Dead.Waiting + v.Dead.Assigned, Dropped: v.Dropped, Refusing: v.Refusing, Owner: v.Owner.String(),
+			ChangedBy: v.Author.Member(),
 		}
 		if v.Ends != math.MaxInt64 {
 			list[i].ExpiresAt = q.Host.SystemTime(v.Ends)

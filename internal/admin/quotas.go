@@ -45,6 +45,8 @@ type Account struct {
 	Label string           `json:"label" jsonschema:"kind and name as the list of problems shows them"`
 	Held  map[string]int64 `json:"held" jsonschema:"the amount in use, by pool name; unused pools are left out"`
 	Quota map[string]int64 `json:"quota" jsonschema:"the quota, by pool name; pools without a quota are left out"`
+
+	ChangedBy *int `json:"changed_by,omitzero" jsonschema:"the member that last changed the quotas; absent if unknown"`
 }
 
 // AccountList is the answer to GET /v1/quotas.
@@ -120,7 +122,7 @@ func (s *Server) addNodeAccounts(list *AccountList, user string) error {
 
 func describeAccount(v replica.AccountView) Account {
 	kinds := [...]string{replica.UnknownHolder: "unknown", replica.UserHolder: "user", replica.OperatorHolder: "operator", replica.BridgeHolder: "bridge"}
-	a := Account{kinds[v.Kind], v.Name, v.String(), map[string]int64{}, map[string]int64{}}
+	a := Account{kinds[v.Kind], v.Name, v.String(), map[string]int64{}, map[string]int64{}, v.Author.Member()}
 	for p := range replica.Pools {
 		if v.Held[p] != 0 {
 			a.Held[p.String()] = v.Held[p]

@@ -18,12 +18,12 @@ func (b tour) bridges() {
 	b.api("PUT", "/v1/bridges/config", admin.BridgeConfig{
 		TOML: fmt.Sprintf(`bridge = [{ name = "archive", out = [{ filter = "plant/#" }], webhook.url = "http://%s" }]`, hook.Addr),
 	})
-	b.open("/bridges", "archive", "Failing", "connection refused")
+	b.open("/bridges", "archive", "Failing", "connection refused", "Changed by")
 	b.inspect("bridges")
 	b.open("/", "Needs attention", `Bridge "archive" fails:`, "connection refused")
 	b.open("/bridges")
 	b.click("Pause")
-	b.sees("Paused archive.")
+	b.sees("Paused archive.", "Paused or resumed by")
 	b.click("Skip all")
 	b.sees("Skipped the indexes", "(operator)")
 	b.click("Resume")

@@ -38,6 +38,6 @@ type Parts struct {
 
 // Configure sets the fields of cfg that this package implements.
 func (p *Parts) Configure(cfg *admin.Config) {
-	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers}, p.Users.Files, p.may
+	cfg.Users, cfg.Files, cfg.May = clusterUsers{p.ClusterUsers, p.Node}, p.Users.Files, p.may
 	cfg.Bans, cfg.Found, cfg.Changes, cfg.Backup = bans{p}, p.Node.Found, changes{p}, p.Backup
 }

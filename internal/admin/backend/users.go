@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
 	"github.com/foxmq/foxmq/internal/users/sources"
@@ -15,11 +18,26 @@ import (
 )
 
 // clusterUsers gives the admin API access to the users of the cluster. It implements admin.Users.
-type clusterUsers struct{ store *replicated.Store }
+type clusterUsers struct {
+	store *replicated.Store
+	node  *node.Host
+}
 
 func (c clusterUsers) List(after string) admin.UserList {
+	// A node that has stopped lists the users without their authors.
+	since := uint64(math.MaxUint64)
+	_ = c.node.Do(func(m *replica.Machine) { since = m.AuthorsSince() })
+
 	page, more := c.store.List(after)
-	shown := container.Map(page, func(u replicated.Listed) admin.User { return c.show(u.Name, &u.User) })
+	shown := container.Map(page, func(u replicated.Listed) admin.User {
+		user := c.show(u.Name, &u.User)
+		authors := replicated.Authors(u.Entry, since)
+		if last := len(authors) - 1; last >= 0 {
+			user.ChangedBy = &authors[last]
+			user.ChangedEarlierBy = authors[:last]
+		}
+		return user
+	})
 	return admin.UserList{Users: shown, More: more}
 }
 

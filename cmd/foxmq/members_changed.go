@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foxmq/foxmq/internal/admin"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// changedShown is how many names of each kind a change of members prints for a member that leaves.
+const changedShown = 50
+
+func newMembersChangedBy() *cobra.Command {
+	cmd := newCommand("changed-by NODE", "List the users, bans, quotas, queues and bridges that a member last changed")
+	asJSON := cmd.Flags().Bool("json", false, "show them as JSON")
+	after := cmd.Flags().String("after", "", "list only the names that sort after this `name`")
+
+	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, args []string) error {
+		member, err := parseMember(args[0])
+		if err != nil {
+			return &usageError{err}
+		}
+
+		changed, err := node.changedBy(cmd.Context(), member, "after="+url.QueryEscape(*after))
+		if err != nil {
+			return err
+		}
+		if changed.AnsweredBy == member {
+			warn(cmd.ErrOrStderr(), "this member answers about itself; if you distrust it, ask another one")
+		}
+
+		if *asJSON {
+			return writeIndented(cmd.OutOrStdout(), changed)
+		}
+		writeChanged(cmd.OutOrStdout(), changed)
+		return nil
+	})
+}
+
+func (c *adminClient) changedBy(ctx context.Context, member int, query string) (*admin.Changed, error) {
+	changed := &admin.Changed{}
+	err := c.call(ctx, http.MethodGet, fmt.Sprintf("/v1/members/%d/changed?%s", member, query), nil, changed)
+	return changed, err
+}
+
+// reportLeaving prints what the members that leave with the next list last changed. It only warns
+// if it cannot, because nothing may keep an operator from removing a member.
+func reportLeaving(cmd *cobra.Command, present *presentList, next *membership.List, inForce bool) {
+	leaving := membership.Numbers(present.Without(next))
+	if len(leaving) == 0 {
+		return
+	}
+	list := present.Number
+	if inForce {
+		list = next.Number
+	}
+
+	nodes := present.known
+	reports := make([]string, len(nodes))
+	failures := nodes.each(func(i int, node *adminClient) (err error) {
+		reports[i], err = node.describeLeaving(cmd.Context(), leaving, list)
+		return err
+	})
+
+	// Print every distinct answer, so that a node that lies cannot hide what the others report.
+	sources := map[string][]string{}
+	for i, report := range reports {
+		if failures[i] == nil {
+			sources[report] = append(sources[report], nodes[i].addr)
+		}
+	}
+	out := cmd.OutOrStdout()
+	for _, report := range slices.Sorted(maps.Keys(sources)) {
+		fmt.Fprintf(out, "according to %s:\n%s", strings.Join(sources[report], ", "), report)
+	}
+
+	if len(sources) == 0 {
+		warn(cmd.ErrOrStderr(), fmt.Sprintf("cannot list what %s last changed: %s",
+			membership.Name(leaving), escapeControls(failures[0].Error())))
+	}
+	if len(sources) == 0 || !inForce {
+		for _, member := range leaving {
+			fmt.Fprintf(out, "after the change, ask a member that stays: foxmq members changed-by %d\n", member)
+		}
+	}
+}
+
+// describeLeaving returns as text what the leaving members last changed. It waits until the node
+// has reached the given list of members, since it could miss their last changes before that.
+func (c *adminClient) describeLeaving(ctx context.Context, leaving []int, list uint64) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+
+	var text strings.Builder
+	for rest := leaving; len(rest) > 0; {
+		changed, err := c.changedBy(ctx, rest[0], "limit="+strconv.Itoa(changedShown))
+		switch {
+		case err != nil:
+			return "", err
+		case changed.AnsweredBy < 0 || slices.Contains(leaving, changed.AnsweredBy):
+			return "", c.withAddr(errors.New("it is not one of the members that stay"))
+		case changed.List < list:
+			pace.Sleep(ctx, membersEvery)
+		default:
+			writeChanged(&text, changed)
+			rest = rest[1:]
+		}
+	}
+	return text.String(), nil
+}
+
+// writeChanged prints what a member last changed. Names are always quoted: an attacker chose them.
+func writeChanged(w io.Writer, c *admin.Changed) {
+	kinds := []struct {
+		name string
+		admin.ChangedNames
+	}{{"user", c.Users}, {"ban", c.Bans}, {"quota", c.Quotas}, {"queue", c.Queues}, {"bridge", c.Bridges}}
+
+	var lines strings.Builder
+	var unknown []string
+	for _, kind := range kinds {
+		for _, name := range kind.Names {
+			shown := strconv.Quote(name)
+			if name == "" {
+				shown = "(anonymous)"
+			}
+			fmt.Fprintf(&lines, "  %-6s  %s\n", kind.name, shown)
+		}
+		if kind.More > 0 {
+			fmt.Fprintf(&lines, "  %-6s  and %d more: foxmq members changed-by %d --after NAME\n",
+				kind.name, kind.More, c.Node)
+		}
+		if kind.Unknown > 0 {
+			unknown = append(unknown, fmt.Sprintf("%ss: %d", kind.name, kind.Unknown))
+		}
+	}
+
+	if lines.Len() == 0 {
+		fmt.Fprintf(w, "no user, ban, quota, queue or bridge names member %d\n", c.Node)
+	} else {
+		fmt.Fprintf(w, "member %d last changed:\n%s", c.Node, &lines)
+	}
+	if len(unknown) > 0 {
+		fmt.Fprintf(w, "author unknown, from before machine level 8 or a restore: %s\n", strings.Join(unknown, ", "))
+	}
+}
