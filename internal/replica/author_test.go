@@ -67,7 +67,9 @@ func TestAuthorIsWhoLastChangedSomething(t *testing.T) {
 
 			// The new cluster has no member 3.
 			r.Resettle(1)
-			r.reload()
+			if err := r.disk.flush(r.Machine); err != nil {
+				t.Fatal(err)
+			}
 			restored, err := replica.Load(1, r.limits, r.disk.sorted())
 			if err != nil {
 				t.Fatal(err)
