@@ -26,6 +26,12 @@ func SecondRelease(t testing.TB) string {
 	return released(t, "005877746456cb0f24cc58f3d1601aa692d592fa")
 }
 
+// ThirdRelease returns the path of the program of the third release, which supports machine level 7.
+func ThirdRelease(t testing.TB) string {
+	t.Helper()
+	return released(t, "f535a69efc74d05a01bc739019e9dfc3f11849ab")
+}
+
 // buildingRelease ensures that a process builds each release only once.
 var buildingRelease sync.Mutex
 
@@ -43,7 +49,7 @@ func released(t testing.TB, release string) string {
 		return kept
 	}
 	source, bin := t.TempDir(), filepath.Join(dir, "foxmq-release")
-	if err := checkOut(release, source); err != nil {
+	if err := checkOut(t, release, source); err != nil {
 		t.Skipf("left out: %s needs the program of release %.7s: %v", t.Name(), release, err)
 	}
 	kit.Must(t, compile(source, bin, "-trimpath"))
@@ -51,24 +57,22 @@ func released(t testing.TB, release string) string {
 	return kept
 }
 
-// checkOut writes the source code of a commit, without test/ and docs/, to an empty directory, and checks that the modules it needs are
+// checkOut writes the source code of a commit's program to an empty directory, and checks that the modules it needs are
 // available. An error says what is missing and how to get it.
-func checkOut(commit, dir string) error {
+func checkOut(t testing.TB, commit, dir string) error {
+	t.Helper()
 	root, err := output("", "git", "rev-parse", "--show-toplevel")
 	if err != nil {
 		return fmt.Errorf("git or the history is missing; install git and use a clone of the repository: %w", err)
 	}
-	archive, err := output(strings.TrimSpace(root), "git", "archive", "--format=zip", commit, "--", ".", ":!test", ":!docs")
+	archive, err := output(strings.TrimSpace(root), "git", "archive", "--format=zip", commit,
+		"--", ".", ":!test", ":!docs", ":!packaging") // packaging has a symbolic link, which CopyFS cannot read
 	if err != nil {
 		return fmt.Errorf("the commit is missing; run git fetch --unshallow: %w", err)
 	}
 	source, err := zip.NewReader(strings.NewReader(archive), int64(len(archive)))
-	if err != nil {
-		return err
-	}
-	if err := os.CopyFS(dir, source); err != nil {
-		return err
-	}
+	kit.Must(t, err)
+	kit.Must(t, os.CopyFS(dir, source))
 	if _, err := output(dir, "go", "list", "-deps", daemon); err != nil {
 		return fmt.Errorf("modules are missing; run this test once while online: %w", err)
 	}

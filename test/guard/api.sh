@@ -1,7 +1,7 @@
 #!/bin/sh
 # Fails if a program that was written against the packages of the last release would no longer compile.
 set -eu
-go=${GO:-go} release=0058777 module=github.com/foxmq/foxmq
+go=${GO:-go} release=f535a69e module=github.com/foxmq/foxmq
 
 if ! git cat-file -e "$release^{commit}" 2>/dev/null; then
   echo "left out: apidiff against $release, which this clone lacks; \`git fetch --unshallow\` brings it"

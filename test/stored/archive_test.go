@@ -22,6 +22,9 @@ type report struct {
 	// From level 6 on.
 	Pages   map[string]json.RawMessage `json:",omitempty"` // answers of the API, by path
 	Receipt json.RawMessage            `json:",omitempty"` // what foxmq receipt verify printed
+
+	// From level 7 on.
+	Version string `json:",omitempty"` // of the retained task
 }
 
 // reportFile is the file of an archive that holds it.

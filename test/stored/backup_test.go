@@ -10,7 +10,7 @@ import (
 	"github.com/foxmq/foxmq/test/cluster"
 )
 
-// These files of an archive of the second release are beside its data directories.
+// From the second release on, these files of an archive are beside its data directories.
 const (
 	backupFile   = "state.backup"
 	receiptFile  = "bid.receipt"
@@ -18,21 +18,32 @@ const (
 	payloadFile  = "bid.payload"
 )
 
-// TestBackups restores the backups of the second release on a new node.
+// TestBackups restores the backups of the releases on a new node. Those of level 7 are of format 2.
 func TestBackups(t *testing.T) {
 	t.Parallel()
+	for _, r := range releases {
+		if r.level6 {
+			restoreBackups(t, r)
+		}
+	}
+}
+
+func restoreBackups(t *testing.T, r release) {
 	for name, flags := range map[string][]string{"alone": nil, "cluster": {"--new-cluster"}} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(r.commit+"/"+name, func(t *testing.T) {
 			t.Parallel()
-			recorded, reported := unpack(t, second.archive(name))
+			recorded, reported := unpack(t, r.archive(name))
 			// The old members are gone, so the new cluster's only member counts as the author of all bans.
 			reported.Pages["/v1/bans"] = regexp.MustCompile(`"node":\d`).ReplaceAll(reported.Pages["/v1/bans"], []byte(`"node":0`))
 			dir := t.TempDir()
-			s := newScript(t, second, cluster.Binary(t), dir, []string{""})
+			s := newScript(t, r, cluster.Binary(t), dir, []string{""})
 			s.foxmq(append([]string{"restore", filepath.Join(recorded, backupFile), dir}, flags...)...)
 			s.start()
 			s.waitReady()
 			s.check(reported)
+			if r.level7 {
+				s.checkHistory()
+			}
 		})
 	}
 }

@@ -24,8 +24,16 @@ const (
 // longPayload is ordered in three pieces.
 var longPayload = strings.Repeat("0123456789", 30_000)
 
-// pages are the routes of the API whose answers must survive.
-var pages = []string{"/v1/bans", "/v1/queues", "/v1/users", "/v1/bridges/config"}
+// pages returns the routes of the API whose answers must survive.
+func (r release) pages() (paths []string) {
+	if r.level6 {
+		paths = append(paths, "/v1/bans", "/v1/queues", "/v1/users", "/v1/bridges/config")
+	}
+	if r.level7 {
+		paths = append(paths, "/v1/timers")
+	}
+	return paths
+}
 
 // beginLevel6 makes what the checkpoint holds at level 6.
 func (s *script) beginLevel6() {
@@ -116,7 +124,7 @@ func (s *script) resume(node int, client string) *peer {
 // checkPages fails the test unless each node answers with all that the release answered. It may add keys.
 func (s *script) checkPages(reported map[string]json.RawMessage) {
 	for i := range s.nodes {
-		for _, path := range pages {
+		for _, path := range s.pages() {
 			answer := s.request(i, http.MethodGet, path, nil)
 			var got, want any
 			if json.Unmarshal(answer, &got) != nil || json.Unmarshal(reported[path], &want) != nil || !includes(got, want) {
@@ -126,14 +134,15 @@ func (s *script) checkPages(reported map[string]json.RawMessage) {
 	}
 }
 
-// includes reports whether decoded JSON has all keys and values of want. Two keys only have to be present: the index moves on, and
-// the end of a ban moves by the time for which the cluster was down.
+// includes reports whether decoded JSON has all keys and values of want. Three keys only have to be present: the index moves on, and
+// the end of a ban or timer moves by the time for which the cluster was down.
 func includes(got, want any) bool {
 	switch want := want.(type) {
 	case map[string]any:
 		object, _ := got.(map[string]any)
 		for key, value := range want {
-			if other, ok := object[key]; !ok || key != "index" && key != "until" && !includes(other, value) {
+			moves := key == "index" || key == "until" || key == "due_at"
+			if other, ok := object[key]; !ok || !moves && !includes(other, value) {
 				return false
 			}
 		}
@@ -182,7 +191,7 @@ func (s *script) checkLevel6() {
 	}
 }
 
-// checkHistory checks what needs the history, which the release's backups lack: readers, and the bridge's backlog.
+// checkHistory checks what needs the history, which backups of format 1 lack: readers, and the bridge's backlog.
 func (s *script) checkHistory() {
 	historian := s.resume(1, "historian")
 	newcomer, _ := connect(s.t, s.node(2), mqtt.Connect{CleanStart: true})

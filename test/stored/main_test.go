@@ -19,6 +19,7 @@ type release struct {
 	commit  string
 	program func(testing.TB) string // builds it; only TestRecord needs that
 	level6  bool                    // it has queues, users, bridges, a history and receipts
+	level7  bool                    // it has quotas, conditions, claims, timers, and backups with the history
 
 	// firstPort is the UDP port of the first member in the recorded address book; the others have the next ones.
 	// These ports are privileged, so that no other test takes them.
@@ -28,7 +29,8 @@ type release struct {
 var (
 	first    = release{commit: "2afcfe3", program: cluster.Release, firstPort: 1011}
 	second   = release{commit: "0058777", program: cluster.SecondRelease, level6: true, firstPort: 1015}
-	releases = []release{first, second}
+	third    = release{commit: "f535a69e", program: cluster.ThirdRelease, level6: true, level7: true, firstPort: 1019}
+	releases = []release{first, second, third}
 )
 
 // archive returns the path of one of the release's archives: alone or cluster.

@@ -47,7 +47,9 @@ func record(t *testing.T, r release, name string, members int) {
 	}
 	s.start()
 	s.waitReady()
-	if r.level6 {
+	if r.level7 {
+		s.awaitLevel(7)
+	} else if r.level6 {
 		s.awaitLevel(6)
 	}
 	s.begin()
@@ -62,12 +64,15 @@ func record(t *testing.T, r release, name string, members int) {
 		}
 		s.goOnLevel6()
 	}
+	var version string
+	if r.level7 {
+		version = s.goOnLevel7()
+	}
 	s.awaitOneStream()
 	said := report{Stream: stream(s.nodes[0]), Bans: string(get(t, s.nodes[0], "/v1/bans")), Pages: map[string]json.RawMessage{}}
-	for _, path := range pages {
-		if r.level6 {
-			said.Pages[path] = s.request(0, http.MethodGet, path, nil)
-		}
+	said.Version = version
+	for _, path := range r.pages() {
+		said.Pages[path] = s.request(0, http.MethodGet, path, nil)
 	}
 	if s.checkpoints() != checkpoints {
 		t.Fatal("a checkpoint came too early; record again")
@@ -82,6 +87,7 @@ func record(t *testing.T, r release, name string, members int) {
 	if members > 1 {
 		dropOldLog(t, dir)
 	}
+	kit.Must(t, os.MkdirAll(filepath.Dir(r.archive(name)), 0o755))
 	pack(t, r.archive(name), dir, said)
 }
 
@@ -99,7 +105,11 @@ func (s *script) recordBackupAndReceipts(addrs []string) (proven []byte) {
 	defer cluster.Kill(copied.nodes...)
 	copied.waitReady()
 	n := copied.node(0)
-	s.foxmq("backup", filepath.Join(s.dir, backupFile), "--admin-addr", n.Admin)
+	backup := []string{"backup", filepath.Join(s.dir, backupFile), "--admin-addr", n.Admin}
+	if s.level7 {
+		backup = append(backup, "--history")
+	}
+	s.foxmq(backup...)
 	position := strings.Fields(string(s.foxmq("sub", "bid/2", "--from", "0", "--order", "-C", "1", "--server", n.MQTT)))[0]
 	s.foxmq("receipt", "get", position, "--server", n.MQTT, "-o", filepath.Join(s.dir, receiptFile))
 	s.foxmq("receipt", "get", position, "--server", n.MQTT, "-o", filepath.Join(s.dir, detachedFile), "--detached")

@@ -24,6 +24,7 @@ type script struct {
 	nodes     []*cluster.Node
 	publisher *peer // receives the wills by which it knows that a client is gone
 	alice     *peer // a user who may publish to $to
+	carol     *peer // a user with a quota
 }
 
 func (s *script) node(i int) *cluster.Node { return s.nodes[i%len(s.nodes)] }
@@ -120,6 +121,9 @@ func (s *script) begin() {
 	s.ban(2, `{"kind": "user", "value": "eve"}`)
 	if s.level6 {
 		s.beginLevel6()
+	}
+	if s.level7 {
+		s.beginLevel7()
 	}
 }
 

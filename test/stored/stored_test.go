@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/test/kit"
 )
 
-// TestAlone opens what a node without an address book stored. The data of level 6 is checked after the rise to the highest level.
+// TestAlone opens what a node without an address book stored. From level 6 on, it is checked after the rise to the highest level.
 func TestAlone(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
 		dir, reported := unpack(t, r.archive("alone"))
@@ -101,6 +101,9 @@ func (s *script) checkDataDirs(reported report) {
 func (s *script) check(reported report) {
 	if s.level6 {
 		s.checkPages(reported.Pages)
+		if s.level7 {
+			s.checkLevel7(reported.Version) // first, since an ID is remembered for only two minutes
+		}
 		s.checkLevel6()
 	} else {
 		for i, n := range s.nodes {

@@ -23,7 +23,7 @@ type release struct {
 	refusal string // what it says about the data of a higher level
 }
 
-// eachRelease runs a test for both releases in parallel. It skips a release that cannot be built, as in a shallow clone.
+// eachRelease runs a test for all releases in parallel. It skips a release that cannot be built, as in a shallow clone.
 func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Run("2afcfe3", func(t *testing.T) {
 		t.Parallel()
@@ -32,5 +32,10 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	t.Run("0058777", func(t *testing.T) {
 		t.Parallel()
 		test(t, release{cluster.Program{Path: cluster.SecondRelease(t)}, level.Queues, "this foxmq speaks up to 6; use a newer one"})
+	})
+	t.Run("f535a69e", func(t *testing.T) {
+		t.Parallel()
+		refusal := "this foxmq supports levels up to 7; use a newer one"
+		test(t, release{cluster.Program{Path: cluster.ThirdRelease(t)}, level.Shares, refusal})
 	})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // fullQueue is a queue that holds one message and has room for no more. While a release takes part, all nodes must drop the same
-// messages. Only after the rise can the queue refuse them.
+// messages. Only from level 7 on can the queue refuse them.
 type fullQueue struct {
 	t       *testing.T
 	s       *trial.Trial

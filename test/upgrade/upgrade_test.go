@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/test/chaos/trial"
 	"github.com/foxmq/foxmq/test/cluster"
 )
@@ -31,9 +32,14 @@ func upgrade(t *testing.T, from release) {
 	}})
 	s.AwaitProgress()
 	queue := newFullQueue(t, s, from)
+	finishAgents := startAgents(t, s, from)
 	replace(s, 3, today)
 	replace(s, 2, today)
-	queue.assertDrops(3)
+	if from.level < level.Shares {
+		queue.assertDrops(3)
+	} else {
+		queue.assertCanRefuse()
+	}
 	for i := range s.Nodes {
 		s.Inject(trial.Fault{Kind: trial.Kill, Order: []int{i}})
 		s.AwaitProgress()
@@ -53,6 +59,7 @@ func upgrade(t *testing.T, from release) {
 		assertNoWayBack(t, s, 0, from, today)
 	})
 	queue.assertCanRefuse()
+	finishAgents()
 	s.Finish()
 }
 
