@@ -10,25 +10,21 @@ import (
 	"github.com/foxmq/foxmq/internal/replica/leaf"
 )
 
-// An erasure, an operator's request to delete a payload, is stored as a key in the replicated state. So nodes that were down learn of it
-// later, and a member cannot falsely claim that a message was erased.
-const (
-	erasureSpace = "erased/"
-	erasureKey   = erasureSpace + "%d.%d"
-)
-
 // Erasure returns the command that erases the payload and properties of a message on all nodes.
+//
+// An erasure is stored as a key in the replicated state. So nodes that were down learn of it later, and
+// a member cannot falsely claim that a message was erased.
 func Erasure(p MessageID) *replica.Put {
-	return &replica.Put{Key: fmt.Sprintf(erasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
+	return &replica.Put{Key: fmt.Sprintf(replica.ErasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
 }
 
 // noteErasure checks whether a key-value pair of the state is an erasure. If so, it asks Run to remove the payload from the disk.
 func (s *Store) noteErasure(e *replica.KeyValue) {
-	if !strings.HasPrefix(e.Key, erasureSpace) || len(e.Value) == 0 {
+	if !strings.HasPrefix(e.Key, replica.ErasureSpace) || len(e.Value) == 0 {
 		return
 	}
 	var p MessageID
-	if _, err := fmt.Sscanf(e.Key, erasureKey, &p.Index, &p.Number); err != nil || p.Index >= e.Index {
+	if _, err := fmt.Sscanf(e.Key, replica.ErasureKey, &p.Index, &p.Number); err != nil || p.Index >= e.Index {
 		return
 	}
 	s.mu.Lock()

@@ -95,7 +95,7 @@ type Outline struct{ records [][2][]byte }
 
 // Add is called with each record of the state, and keeps the needed ones.
 func (o *Outline) Add(key, value []byte) {
-	if replica.InOutline(key, erasureSpace) {
+	if replica.InOutline(key, replica.ErasureSpace) {
 		o.records = append(o.records, [2][]byte{slices.Clone(key), slices.Clone(value)})
 	}
 }

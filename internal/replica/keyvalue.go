@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // Maximum sizes of an entry's key and value, in bytes.
@@ -16,16 +17,18 @@ const (
 )
 
 // KeyValue is an entry that operators store in the replicated state, such as a user of the cluster. The state machine does not interpret
-// it. A KeyValue is immutable.
+// a user's value. A KeyValue is immutable.
 type KeyValue struct {
 	Key   string // a name space, a slash and a name, such as user/alice
 	Value []byte // empty: the entry was removed
-	Node  int    // the member that submitted the change
+	Node  int    // the member that submitted the change; from level.CheckedEntries on, the first to erase
 	Index uint64 // index of the transaction that last changed the entry
 }
 
 // Put sets an entry, or removes it if the value is empty. It is an operator's command. If the condition in the field If is not met, the
 // outcome is Unknown when the entry does not exist, and Stale when it does.
+//
+// From level.CheckedEntries on, a Put is Invalid unless it sets or removes a user, or sets an erasure.
 type Put struct {
 	Key   string
 	Value []byte
@@ -75,6 +78,10 @@ type keyValues struct {
 	changes *changes
 	byKey   map[string]*storedKeyValue
 	bytes   int // total size of the keys and values
+
+	users     int                   // number of entries that are users
+	userBytes int                   // their part of bytes
+	erasures  [event.MaxMembers]int // number of erasures, by KeyValue.Node
 }
 
 // storedKeyValue is an entry in the state.
@@ -85,42 +92,84 @@ type storedKeyValue struct {
 
 func (e *KeyValue) size() int { return len(e.Key) + len(e.Value) }
 
-// put stores an entry, replacing an older one with the same key. It returns nil if a limit is exceeded.
-func (s *keyValues) put(e *KeyValue, limits *Limits) *storedKeyValue {
-	old, count, bytes := s.byKey[e.Key], len(s.byKey)+1, s.bytes+e.size()
-	if old != nil {
-		count, bytes = count-1, bytes-old.size()
+// count adds an entry to the totals if sign is 1, and subtracts it if sign is -1.
+func (s *keyValues) count(e *KeyValue, sign int) {
+	s.bytes += sign * e.size()
+	switch {
+	case e.isUser():
+		s.users += sign
+		s.userBytes += sign * e.size()
+	case e.isErasure():
+		s.erasures[e.Node] += sign
 	}
-	if count > limits.Entries || bytes > limits.EntryBytes {
+}
+
+// fits reports whether there is room for an entry, given the number and size of the stored entries with
+// which it shares the limits.
+func (s *keyValues) fits(e *KeyValue, count, size int, limits *Limits) bool {
+	if old := s.byKey[e.Key]; old != nil {
+		count--
+		size -= old.size()
+	}
+	return count < limits.Entries && size+e.size() <= limits.EntryBytes
+}
+
+// put stores an entry, replacing an older one with the same key. It returns nil if there is no room for
+// a user. Only Put checks the other limits, since a valid state may exceed them: entries outlive their
+// level, and Resettle gives all erasures to one member.
+func (s *keyValues) put(e *KeyValue, limits *Limits) *storedKeyValue {
+	if e.isUser() && !s.fits(e, s.users, s.userBytes, limits) {
 		return nil
 	}
-	if old == nil {
-		old = &storedKeyValue{}
-		s.byKey[e.Key] = old
+
+	stored := s.byKey[e.Key]
+	if stored == nil {
+		stored = &storedKeyValue{}
+		s.byKey[e.Key] = stored
+	} else {
+		s.count(stored.KeyValue, -1)
 	}
-	old.KeyValue, s.bytes = e, bytes
-	s.changes.touch(old)
-	return old
+
+	stored.KeyValue = e
+	s.count(e, 1)
+	s.changes.touch(stored)
+	return stored
 }
 
 func (s *keyValues) remove(e *storedKeyValue) {
 	delete(s.byKey, e.Key)
-	s.bytes -= e.size()
+	s.count(e.KeyValue, -1)
 	s.changes.drop(e)
 }
 
 func (c *Put) apply(m *Machine, res *Result) Outcome {
+	e := &KeyValue{Key: c.Key, Value: c.Value, Node: res.Node, Index: m.index}
+	permanent := m.level >= level.CheckedEntries && !e.isUser()
 	old := m.keyValues.byKey[c.Key]
 	switch {
+	case permanent && !e.isErasure():
+		return Invalid
 	case old == nil && (c.If != 0 && c.If != Always || len(c.Value) == 0):
 		return Unknown
 	case old != nil && c.If != old.Index && c.If != Always:
 		return Stale
 	}
-	e := &KeyValue{Key: c.Key, Value: c.Value, Node: res.Node, Index: m.index}
+
+	entries, room := &m.keyValues, true
+	switch {
+	case m.level < level.CheckedEntries:
+		room = entries.fits(e, len(entries.byKey), entries.bytes, &m.limits)
+	case permanent && old != nil && old.isErasure():
+		// Repeating an erasure needs no room. It makes the nodes purge their disks again.
+		e.Node = old.Node
+	case permanent:
+		// Nobody can remove an erasure, so each member has its own limit, and can use up only that.
+		room = entries.erasures[e.Node] < m.limits.Entries
+	}
+
 	if len(c.Value) == 0 {
-		m.keyValues.remove(old)
-	} else if m.keyValues.put(e, &m.limits) == nil {
+		entries.remove(old)
+	} else if !room || entries.put(e, &m.limits) == nil {
 		m.counts.EntriesRefused++
 		return Full
 	}

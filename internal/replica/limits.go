@@ -42,8 +42,10 @@ type Limits struct {
 	Timers     int // number of delayed messages
 	TimerBytes int // their total size, including names, messageOverhead and timerOverhead
 
+	// Entries and EntryBytes bound the number of entries, and the total size of their keys and values. From
+	// level.CheckedEntries on they count only users, and each member may also store Entries erasures.
 	Entries    int
-	EntryBytes int // total size of the keys and values that operators store
+	EntryBytes int
 }
 
 // DefaultLimits are the limits of every production cluster.

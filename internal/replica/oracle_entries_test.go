@@ -1,11 +1,21 @@
 package replica_test
 
 import (
+	"slices"
+	"strings"
+
 	"pgregory.net/rapid"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
 )
+
+// firstErasures are the keys that erase messages of the first index.
+var firstErasures = []string{"erased/1.0", "erased/1.1", "erased/1.2", "erased/1.3"}
+
+func erasesFirst(e *replica.KeyValue) bool {
+	return slices.Contains(firstErasures, e.Key) && string(e.Value) == erasureValue && e.Index > 1
+}
 
 // drawPut draws a change of one of a few entries, often on the condition that it holds.
 func drawPut(t *rapid.T, o *oracle) replica.Command {
@@ -13,6 +23,10 @@ func drawPut(t *rapid.T, o *oracle) replica.Command {
 		Key:   rapid.SampledFrom([]string{"user/alice", "user/bob", "bridge/a", "bridge/b"}).Draw(t, "key"),
 		Value: []byte(rapid.SampledFrom([]string{"", "x", "a longer value", "a value that is longer than others"}).Draw(t, "value")),
 		If:    replica.Always,
+	}
+	if rapid.IntRange(0, 2).Draw(t, "erasure") == 0 {
+		p.Key = rapid.SampledFrom(append([]string{"erased/01.0", "erased/9999.0"}, firstErasures...)).Draw(t, "key")
+		p.Value = []byte(rapid.SampledFrom([]string{erasureValue, erasureValue, "", "x"}).Draw(t, "value"))
 	}
 	switch rapid.IntRange(0, 3).Draw(t, "condition") {
 	case 0:
@@ -32,17 +46,38 @@ func (o *oracle) put(node int, p *replica.Put) (outcome string) {
 	if o.level < level.Queues {
 		return "invalid"
 	}
-	last, size := uint64(0), len(p.Key)+len(p.Value)
+	changed := &replica.KeyValue{Key: p.Key, Value: p.Value, Node: node, Index: o.index}
+	checked := o.level >= level.CheckedEntries
+	erases := checked && erasesFirst(changed)
+	if checked && !erases && !strings.HasPrefix(p.Key, "user/") {
+		return "invalid"
+	}
+
+	var last uint64
 	var others []*replica.KeyValue
 	for _, e := range o.entries {
-		if e.Key == p.Key {
-			last = e.Index
-		} else {
+		if e.Key != p.Key {
 			others = append(others, e)
+			continue
+		}
+		last = e.Index
+		if erases && erasesFirst(e) {
+			changed.Node = e.Node
+		}
+	}
+
+	// Count the entries that share a limit with this one.
+	count, size := 0, len(p.Key)+len(p.Value)
+	for _, e := range others {
+		switch {
+		case erases && erasesFirst(e) && e.Node == changed.Node:
+			count++
+		case !checked || !erases && strings.HasPrefix(e.Key, "user/"):
+			count++
 			size += len(e.Key) + len(e.Value)
 		}
 	}
-	changed := &replica.KeyValue{Key: p.Key, Value: p.Value, Node: node, Index: o.index}
+
 	switch {
 	case last == 0 && (p.If != replica.Always && p.If != 0 || len(p.Value) == 0):
 		return "unknown"
@@ -50,7 +85,7 @@ func (o *oracle) put(node int, p *replica.Put) (outcome string) {
 		return "stale"
 	case len(p.Value) == 0:
 		o.entries = others
-	case len(others) == scriptLimits.Entries || size > scriptLimits.EntryBytes:
+	case count == scriptLimits.Entries || size > scriptLimits.EntryBytes:
 		return "full"
 	default:
 		o.entries = append(others, changed)
