@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"os"
 
 	"github.com/foxmq/foxmq/internal/node/applier"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -39,6 +40,8 @@ type Disk interface {
 	// View returns the last checkpoint. NewImport collects a checkpoint that is being fetched.
 	View() (*store.View, error)
 	NewImport(identity []byte) (*store.Import, error)
+	// Spool lends a temporary file for a part of a checkpoint that has not been checked yet.
+	Spool(use func(*os.File) error) error
 	// State calls f with the records of the last checkpoint. Replay calls f with the log after that checkpoint, and Old with the remaining
 	// log before it. The log's oldest records come first.
 	State(f func(key, value []byte) error) error

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -145,14 +146,9 @@ func (n *Node) active() bool {
 func (f *fetcher) fetchFrom(ctx context.Context, peer int) error {
 	n := f.node
 	round := n.driverStatus.Load().Pending
-	o, err := f.requestOffer(ctx, peer, round)
+	o, p, base, err := f.requestOffer(ctx, peer, round)
 	if err != nil {
-		return fmt.Errorf("ask for an offer: %w", err)
-	}
-	voters := checkpoint.Voters{Keys: n.cfg.Keys, Domain: n.domain, Begun: n.epochDigest, Least: n.voter.fallbackVotes(), Events: n.verifier}
-	p, base, err := voters.Check(o)
-	if err != nil {
-		return fmt.Errorf("check the offer: %w", err)
+		return err
 	}
 	p.Epoch = n.epoch // the votes were verified for this epoch, whatever the peer claims
 	if p.Round < round {
@@ -178,13 +174,30 @@ func (f *fetcher) fetchFrom(ctx context.Context, peer int) error {
 	return f.installOnLoop(ctx, &installation{target: i, position: p, base: base, proof: checkpoint.EncodeVotes(o.Votes)})
 }
 
-func (f *fetcher) requestOffer(ctx context.Context, peer int, round uint64) (*checkpoint.Offer, error) {
-	answer, err := transfer.Long(ctx, f.node.transport, peer, &transfer.CheckpointRequest{Round: round})
+// requestOffer asks a peer for an offer, and checks that it is certified.
+func (f *fetcher) requestOffer(
+	ctx context.Context, peer int, round uint64,
+) (*checkpoint.Offer, *checkpoint.Position, *driver.Snapshot, error) {
+	n := f.node
+	answer, err := transfer.Long(ctx, n.transport, peer, &transfer.CheckpointRequest{Round: round})
 	if err != nil {
-		return nil, err
+		return nil, nil, nil, fmt.Errorf("ask for an offer: %w", err)
 	}
 	defer answer.Close()
-	return checkpoint.ReadOffer(bufio.NewReader(answer), f.node.domain)
+	o, err := checkpoint.ReadOffer(bufio.NewReader(answer), n.domain)
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("ask for an offer: %w", err)
+	}
+
+	voters := checkpoint.Voters{
+		Keys: n.cfg.Keys, Domain: n.domain, Begun: n.epochDigest, Least: n.voter.fallbackVotes(), Events: n.verifier,
+		Spool: func(use func(*os.File) error) error { return n.cfg.Disk.Spool(use) },
+	}
+	p, base, err := voters.Check(o)
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("check the offer: %w", err)
+	}
+	return o, p, base, nil
 }
 
 // fetchRecords fetches the records that the partly fetched checkpoint i lacks, and verifies all of them. If they do not match the

@@ -162,7 +162,14 @@ func TestSlowPeerIsWaitedFor(t *testing.T) {
 // TestPeerWithoutEndIsLeft: a peer whose answer keeps the minimum rate but never ends is given up for the next.
 func TestPeerWithoutEndIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newTestNode(t, 3, nil)
+		disk, err := store.Open(store.Config{Dir: t.TempDir()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer disk.Close()
+
+		began := time.Now()
+		n := newTestNode(t, 3, func(cfg *Config) { cfg.Disk = disk })
 		n.driverStatus.Store(&driver.Status{State: driver.Lost, Pending: 1})
 		ctx, cancel := context.WithCancel(t.Context())
 		peers := &peersOf{}
@@ -171,7 +178,7 @@ func TestPeerWithoutEndIsLeft(t *testing.T) {
 				cancel()
 				return nil, errNothing
 			}
-			start := (&checkpoint.Offer{}).Append(nil)
+			start := (&checkpoint.Offer{Meta: new(checkpoint.Meta).Append(nil)}).Append(nil)
 			start = binary.AppendUvarint(start[:len(start)-1], 1<<30) // instead of the length 0
 			rest := &drip{ctx, time.Second, transfer.MinRate + 1}
 			return struct {
@@ -182,6 +189,9 @@ func TestPeerWithoutEndIsLeft(t *testing.T) {
 		n.transport = peers
 		if err := n.fetcher.fetchFromAny(ctx); err != nil || !slices.Equal(peers.asked, []int{1, 2}) {
 			t.Errorf("peers %v were asked: %v", peers.asked, err)
+		}
+		if took := time.Since(began); took < fetchLimit {
+			t.Errorf("the peer was given up after %v of virtual time", took)
 		}
 	})
 }

@@ -27,23 +27,25 @@ type Progress struct {
 // Percent returns the part that has been read.
 func (p *Progress) Percent() int { return int(min(100, 100*p.Done.Load()/p.Total)) }
 
-// maxRecord bounds a key or a value, and maxRecords all records together, in bytes. The limits of the state machine are far lower.
+// Bounds on a key, a value and all records together, in bytes. A record is copied several times on its
+// way to the disk, before it can be checked, so its bounds are not far above the real sizes.
 const (
-	maxRecord        = 64 << 20
+	maxKey           = 1 << 20  // a real key has at most one name of 64 KiB
+	maxValue         = 24 << 20 // a real value has at most one replica.MaxCommand and a few names
 	maxRecords int64 = 16 << 30
 )
 
 // ReadRecords calls f with each record, up to the empty block that ends them. It fails if there are more than progress.Total.
 func ReadRecords(in *bufio.Reader, progress *Progress, f func(key, value []byte) error) error {
 	for bytes := int64(0); bytes < maxRecords; progress.Done.Add(1) {
-		key, err := codec.ReadBlock(in, maxRecord)
+		key, err := codec.ReadBlock(in, maxKey)
 		if err != nil || len(key) == 0 {
 			return err
 		}
 		if progress.Done.Load() >= progress.Total {
 			return fmt.Errorf("%w: more than %d records", codec.ErrMalformed, progress.Total)
 		}
-		value, err := codec.ReadBlock(in, maxRecord)
+		value, err := codec.ReadBlock(in, maxValue)
 		if err != nil {
 			return err
 		}
