@@ -31,6 +31,9 @@ type Bridge struct {
 	Cluster string // the cluster's ID in hexadecimal; the same on all nodes, and never changes
 	Dir     string // the directory with this node's secrets and certificates
 	Note    Note
+	// Allowed has the only servers to connect to, written like Traits.Servers; nil allows all. A connector
+	// must check it for each address that it learns from the remote system.
+	Allowed []string
 	// OnProblem and OnLoss may be nil. Connectors call them through ReportProblem and ReportLoss.
 	OnProblem func(subject string, cause error)
 	OnLoss    func(subject string, count uint64)
@@ -64,6 +67,8 @@ type From struct {
 type Traits struct {
 	// Servers are the addresses to connect to, as written in the settings.
 	Servers []string
+	// Encrypted says that the connections use TLS.
+	Encrypted bool
 	// Commits says that a batch and the bridge's position in the ordered stream are written to the remote system in one transaction. See
 	// Conn.Send and PartialCommitter.
 	Commits bool

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -79,37 +80,50 @@ func (s *Secret) Read(dir, key string) (string, error) {
 // Fingerprint returns a hash of the secrets and certificates that settings name.
 func Fingerprint(dir string, s Settings) [sha256.Size]byte {
 	var all []byte
-	for _, name := range slices.Sorted(slices.Values(fileNames(reflect.ValueOf(s)))) {
-		if name != "" {
-			data, _ := files.ReadPEM(filepath.Join(dir, name)) // Settings.Load reports any error
+	settings := Security(s)
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if strings.HasSuffix(key, "file") {
+			data, _ := files.ReadPEM(filepath.Join(dir, settings[key])) // Settings.Load reports any error
 			all = fmt.Appendf(all, "%q", data)
 		}
 	}
 	return sha256.Sum256(all)
 }
 
-// fileNames finds the names of secret and certificate files in settings. It uses reflection so that no connector can forget one.
-func fileNames(v reflect.Value) (names []string) {
-	if v = reflect.Indirect(v); !v.IsValid() || !v.CanInterface() {
-		return nil
+// SecurityKeys are the settings that decide which server a connector trusts and how it logs in, apart
+// from secrets and the choice of TLS.
+var SecurityKeys = []string{"server-name", "ca-file", "cert-file", "key-file", "alpn", "sasl"}
+
+// Security returns the values of those SecurityKeys that are set, and the names of all secrets under
+// keys such as password.file. It uses reflection so that no connector can forget one.
+func Security(s Settings) map[string]string {
+	found := map[string]string{}
+	findSecurity(found, "", reflect.ValueOf(s))
+	maps.DeleteFunc(found, func(_, value string) bool { return value == "" })
+	return found
+}
+
+func findSecurity(found map[string]string, key string, v reflect.Value) {
+	v = reflect.Indirect(v)
+	if !v.IsValid() || !v.CanInterface() {
+		return
 	}
-	switch s := v.Interface().(type) {
-	case Secret:
-		return []string{s.File}
-	case Network:
-		return []string{s.CAFile, s.CertFile, s.KeyFile}
-	}
-	switch v.Kind() {
-	case reflect.Struct:
-		for i := range v.NumField() {
-			names = append(names, fileNames(v.Field(i))...)
+
+	switch secret, isSecret := v.Interface().(Secret); {
+	case isSecret:
+		found[key+".file"] = secret.File
+		found[key+".variable"] = secret.Variable
+	case slices.Contains(SecurityKeys, key):
+		found[key] = v.String()
+	case v.Kind() == reflect.Struct:
+		for field, value := range v.Fields() {
+			findSecurity(found, field.Tag.Get("toml"), value)
 		}
-	case reflect.Map:
-		for _, value := range v.Seq2() {
-			names = append(names, fileNames(value)...)
+	case v.Kind() == reflect.Map:
+		for name, value := range v.Seq2() {
+			findSecurity(found, key+"."+name.String(), value)
 		}
 	}
-	return names
 }
 
 // Login has the settings of connectors that log in with a user name and a password.

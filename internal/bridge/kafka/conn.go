@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,8 +59,9 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		versions := kversion.V3_7_0()
 		versions.SetMaxKeyVersion(kmsg.ApiVersions.Int16(), 2) // librdkafka's mock broker garbles newer versions of this answer and the next
 		versions.SetMaxKeyVersion(kmsg.ListOffsets.Int16(), 3)
+		dial := onlyTo(b, s.Dialer(c.watch(lease), encryption))
 		c.options = []kgo.Opt{
-			kgo.SeedBrokers(s.Brokers...), kgo.Dialer(s.Dialer(c.watch(lease), encryption)), kgo.ClientID(b.ID()),
+			kgo.SeedBrokers(s.Brokers...), kgo.Dialer(dial), kgo.ClientID(b.ID()),
 			kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics(), kgo.MaxVersions(versions),
 		}
 		if s.Username != "" {
@@ -67,6 +69,20 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		}
 		return c.open(ctx)
 	}, nil
+}
+
+type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// onlyTo restricts a dialer to the bridge's allowed servers. The client logs in at every broker that
+// Kafka announces, not only at those in the settings.
+func onlyTo(b connector.Bridge, dial dialer) dialer {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		same := func(server string) bool { return strings.EqualFold(connector.Address(server, "9092"), addr) }
+		if b.Allowed != nil && !slices.ContainsFunc(b.Allowed, same) {
+			return nil, fmt.Errorf("allowed-servers lacks the broker %.100q; add it with the bridge's settings", addr)
+		}
+		return dial(ctx, network, addr)
+	}
 }
 
 func (s *Settings) mechanism(password string) sasl.Mechanism {

@@ -36,6 +36,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	}
 	invalid := func(broker string) bool { return connector.Address(broker, "9092") == "" }
 	traits := connector.Traits{Servers: s.Brokers, Commits: s.transactional(), EndsLoops: true, Events: true}
+	traits.Encrypted = s.Encrypts(s.TLS, s.Brokers...)
 	if s.TransactionalID != "" {
 		traits.Exclusive = fmt.Sprintf("transactional-id: %q", s.TransactionalID)
 	}
@@ -50,7 +51,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 			"compression: want none, snappy, gzip, lz4 or zstd"),
 		connector.Want(s.maxBytes() >= 1<<10 && s.maxBytes() <= 64<<20, "max-message-bytes: want 1024 to 67108864"),
 		s.Password.Check("password"),
-		s.CheckTLS(s.Encrypts(s.TLS, s.Brokers...)),
+		s.CheckTLS(traits.Encrypted),
 	)
 }
 

@@ -43,6 +43,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		}
 	}
 	traits := connector.Traits{Servers: []string{s.URL}, EndsLoops: s.v5() || s.bridgeBit()}
+	traits.Encrypted = slices.Contains([]string{"mqtts", "wss", "quic"}, server.URL.Scheme)
 	if !s.v5() {
 		traits.Unmarked = server.String()
 	}
@@ -58,7 +59,7 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		connector.Want(s.Window >= 0 && s.Window <= connector.BatchSize, "window: want 1 to %d", connector.BatchSize),
 		connector.Want(s.Password == nil || s.Username != "", "password: needs a username"),
 		s.Password.Check("password"),
-		s.CheckTLS(slices.Contains([]string{"mqtts", "wss", "quic"}, server.URL.Scheme)),
+		s.CheckTLS(traits.Encrypted),
 	)
 }
 

@@ -36,6 +36,7 @@ func (s *Settings) address() string { return connector.Address(s.Server, "6379")
 func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	traits, known := modes[s.mode()]
 	traits.Servers = []string{s.Server}
+	traits.Encrypted = s.Encrypts(s.TLS, s.Server)
 	if !traits.EndsLoops {
 		traits.Unmarked = s.address()
 	}
@@ -49,6 +50,6 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 		connector.Want(s.mode() != "requests" || len(b.In) == 0, "in: responses go to the response topic of their request; remove it"),
 		connector.Want(s.Username == "" || s.Password != nil, "username: needs a password"),
 		s.Password.Check("password"),
-		s.CheckTLS(s.Encrypts(s.TLS, s.Server)),
+		s.CheckTLS(traits.Encrypted),
 	)
 }

@@ -5,8 +5,6 @@ package spec
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,7 +16,6 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/mqtt/topic"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/util/files"
 )
 
 // Plan is a bridge's configuration, validated and completed with defaults. It does not change, and goroutines may share it.
@@ -149,9 +146,6 @@ func (s *Size) UnmarshalText(text []byte) (err error) {
 	return nil
 }
 
-// serversFile is in a node's secrets directory. If it exists, the node's bridges connect only to the servers that it lists.
-const serversFile = "allowed-servers"
-
 // Owner has what a connector needs from the node that runs the bridge.
 type Owner interface {
 	connector.Note
@@ -162,10 +156,13 @@ type Owner interface {
 // Load reads this node's secrets from dir, and fails if the node cannot or may not run the bridge.
 // A caller that will not use the returned Dial may pass "" for the cluster's ID, and nil for owner.
 func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
-	if err := p.checkServers(filepath.Join(dir, serversFile)); err != nil {
+	allowed, err := p.checkServers(filepath.Join(dir, serversFile))
+	if err != nil {
 		return nil, err
 	}
+
 	b := p.bridge()
+	b.Allowed = allowed
 	if b.Cluster, b.Dir = cluster, dir; owner != nil {
 		b.Note, b.OnProblem, b.OnLoss = owner, owner.ReportProblem, owner.ReportLoss
 	}
@@ -174,22 +171,4 @@ func (p *Plan) Load(cluster, dir string, owner Owner) (connector.Dial, error) {
 		return nil, fmt.Errorf("%s.%w", p.Kind, err)
 	}
 	return dial, nil
-}
-
-func (p *Plan) checkServers(file string) error {
-	text, err := files.ReadText(file)
-	if err != nil {
-		return files.UnlessMissing(err)
-	}
-	var allowed []string
-	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(line, "#")
-		allowed = append(allowed, strings.TrimSpace(line))
-	}
-	for _, server := range p.Traits.Servers {
-		if !slices.Contains(allowed, server) { // the error does not name it: a URL may have a token in it
-			return fmt.Errorf("%s lacks a server of the bridge; add it as it is written in %s", file, File)
-		}
-	}
-	return nil
 }

@@ -37,11 +37,12 @@ func (s *Settings) Check(b connector.Bridge) (connector.Traits, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return connector.Traits{}, errors.New("url: want an address such as https://example.org/path")
 	}
-	return connector.Traits{Servers: []string{s.URL}, EndsLoops: true, Events: true}, cmp.Or(
+	traits := connector.Traits{Servers: []string{s.URL}, Encrypted: u.Scheme == "https", EndsLoops: true, Events: true}
+	return traits, cmp.Or(
 		connector.Want(u.User == nil, "url: must not contain a user or password; use secret-headers"),
 		connector.Want(len(b.In) == 0, "in: a webhook only sends"),
 		connector.Want(s.MaxRequests >= 0 && s.MaxRequests <= 256, "max-requests: want 1 to 256"),
-		s.CheckTLS(u.Scheme == "https"),
+		s.CheckTLS(traits.Encrypted),
 		s.Secret.Check("secret"),
 		s.checkHeaders(),
 	)
@@ -88,6 +89,7 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 		return &conn{settings: s, bridge: b, secret: []byte(secret), header: header, client: &http.Client{
 			Timeout: s.AnswerTimeout(),
 			// Following a redirect could turn the POST into a GET, whose success would lose the message.
+			// It would also take the secret headers to a server that allowed-servers may not list.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 			Transport: &http.Transport{
 				DialContext: s.Dialer(lease, nil), TLSClientConfig: encryption, TLSHandshakeTimeout: s.AnswerTimeout(),
