@@ -12,8 +12,8 @@ import (
 
 // Erasure returns the command that erases the payload and properties of a message on all nodes.
 //
-// An erasure is stored as a key in the replicated state. So nodes that were down learn of it later, and
-// a member cannot falsely claim that a message was erased.
+// An erasure is stored as a key in the replicated state. So nodes that were down learn of it later,
+// and a member cannot falsely claim that a message was erased.
 func Erasure(p MessageID) *replica.Put {
 	return &replica.Put{Key: fmt.Sprintf(replica.ErasureKey, p.Index, p.Number), Value: []byte{1}, If: replica.Always}
 }

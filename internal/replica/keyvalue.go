@@ -28,7 +28,8 @@ type KeyValue struct {
 // Put sets an entry, or removes it if the value is empty. It is an operator's command. If the condition in the field If is not met, the
 // outcome is Unknown when the entry does not exist, and Stale when it does.
 //
-// From level.CheckedEntries on, a Put is Invalid unless it sets or removes a user, or sets an erasure.
+// From level.CheckedEntries on, a Put is Invalid unless it sets or removes a user, or sets an
+// erasure.
 type Put struct {
 	Key   string
 	Value []byte
@@ -104,8 +105,8 @@ func (s *keyValues) count(e *KeyValue, sign int) {
 	}
 }
 
-// fits reports whether there is room for an entry, given the number and size of the stored entries with
-// which it shares the limits.
+// fits reports whether there is room for an entry, given the number and size of the stored entries
+// with which it shares the limits.
 func (s *keyValues) fits(e *KeyValue, count, size int, limits *Limits) bool {
 	if old := s.byKey[e.Key]; old != nil {
 		count--
@@ -114,9 +115,9 @@ func (s *keyValues) fits(e *KeyValue, count, size int, limits *Limits) bool {
 	return count < limits.Entries && size+e.size() <= limits.EntryBytes
 }
 
-// put stores an entry, replacing an older one with the same key. It returns nil if there is no room for
-// a user. Only Put checks the other limits, since a valid state may exceed them: entries outlive their
-// level, and Resettle gives all erasures to one member.
+// put stores an entry, replacing an older one with the same key. It returns nil if there is no room
+// for a user. Only Put checks the other limits, since a valid state may exceed them: entries
+// outlive their level, and Resettle gives all erasures to one member.
 func (s *keyValues) put(e *KeyValue, limits *Limits) *storedKeyValue {
 	if e.isUser() && !s.fits(e, s.users, s.userBytes, limits) {
 		return nil

@@ -7,21 +7,23 @@ import (
 	"strings"
 )
 
-// From level.CheckedEntries on, a Put can store only a user or an erasure. Other entries from before
-// that level stay in the state, but cannot change, and count towards no limit.
+// From level.CheckedEntries on, a Put can store only a user or an erasure. Other entries from
+// before that level stay in the state, but cannot change, and count towards no limit.
 const (
 	userSpace = "user/"
 
 	// ErasureSpace is the prefix of the keys of erasures.
 	ErasureSpace = "erased/"
-	// ErasureKey is the format of an erasure's key. It takes the index and the number of the message.
+	// ErasureKey is the format of an erasure's key. It takes the index and the number of the
+	// message.
 	ErasureKey = ErasureSpace + "%d.%d"
 )
 
 func (e *KeyValue) isUser() bool { return strings.HasPrefix(e.Key, userSpace) }
 
-// isErasure reports whether the entry erases a message at an earlier index. It accepts only one key for
-// each message and only one value, so that limiting the number of erasures also limits their size.
+// isErasure reports whether the entry erases a message at an earlier index. It accepts only one key
+// for each message and only one value, so that limiting the number of erasures also limits their
+// size.
 func (e *KeyValue) isErasure() bool {
 	name, found := strings.CutPrefix(e.Key, ErasureSpace)
 	if !found || !bytes.Equal(e.Value, []byte{1}) {

@@ -42,7 +42,8 @@ func (r *reloaded) fillEntries(member int, format, value string) {
 	r.expectPut(member, fmt.Sprintf(format, fewEntries), value, replica.Full)
 }
 
-// Operators can remove only users, so no other entry may take room from them, whenever it was stored.
+// Operators can remove only users, so no other entry may take room from them, whenever it was
+// stored.
 func TestOneMemberCannotFillTheEntriesForGood(t *testing.T) {
 	for _, at := range []int{level.Shares, level.CheckedEntries} {
 		for _, key := range []string{"other/%d", "erased/999999.%d", "erased/1.%d", "erased/01.%d"} {
@@ -65,8 +66,9 @@ func TestOneMemberCannotFillTheEntriesForGood(t *testing.T) {
 
 func TestOnlyUsersAndErasuresAreStored(t *testing.T) {
 	for _, key := range []string{
-		"other/a", "users/a", "erased/a", "erased/1", "erased/1.", "erased/.0", "erased/0.0", "erased/01.0", "erased/1.00",
-		"erased/+1.0", "erased/ 1.0", "erased/1.0x", "erased/1.0.0", "erased/1.4294967296", "erased/3.0", "erased/4.0",
+		"other/a", "users/a", "erased/a", "erased/1", "erased/1.", "erased/.0", "erased/0.0",
+		"erased/01.0", "erased/1.00", "erased/+1.0", "erased/ 1.0", "erased/1.0x", "erased/1.0.0",
+		"erased/1.4294967296", "erased/3.0", "erased/4.0",
 	} {
 		withFewEntries(t, level.CheckedEntries).expectPut(0, key, erasureValue, replica.Invalid)
 		withFewEntries(t, level.Shares).expectPut(0, key, erasureValue, replica.Applied)

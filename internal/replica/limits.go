@@ -42,8 +42,9 @@ type Limits struct {
 	Timers     int // number of delayed messages
 	TimerBytes int // their total size, including names, messageOverhead and timerOverhead
 
-	// Entries and EntryBytes bound the number of entries, and the total size of their keys and values. From
-	// level.CheckedEntries on they count only users, and each member may also store Entries erasures.
+	// Entries and EntryBytes bound the number of entries, and the total size of their keys and
+	// values. From level.CheckedEntries on they count only users, and each member may also store
+	// Entries erasures.
 	Entries    int
 	EntryBytes int
 }

@@ -8,8 +8,9 @@ import (
 // nameSpool is in the directory nameFetch, so that Purge removes a file that a crash has left.
 const nameSpool = "spool"
 
-// Spool calls use with an empty file, and removes the file afterwards. It is for data from a peer that
-// is too large to wait in memory until it is checked. It must not run during an Import or another Spool.
+// Spool calls use with an empty file, and removes the file afterwards. It is for data from a peer
+// that is too large to wait in memory until it is checked. It must not run during an Import or
+// another Spool.
 func (s *Store) Spool(use func(*os.File) error) error {
 	done := s.use()
 	defer done()

@@ -31,8 +31,8 @@ type Bridge struct {
 	Cluster string // the cluster's ID in hexadecimal; the same on all nodes, and never changes
 	Dir     string // the directory with this node's secrets and certificates
 	Note    Note
-	// Allowed has the only servers to connect to, written like Traits.Servers; nil allows all. A connector
-	// must check it for each address that it learns from the remote system.
+	// Allowed has the only servers to connect to, written like Traits.Servers; nil allows all. A
+	// connector must check it for each address that it learns from the remote system.
 	Allowed []string
 	// OnProblem and OnLoss may be nil. Connectors call them through ReportProblem and ReportLoss.
 	OnProblem func(subject string, cause error)

@@ -90,12 +90,12 @@ func Fingerprint(dir string, s Settings) [sha256.Size]byte {
 	return sha256.Sum256(all)
 }
 
-// SecurityKeys are the settings that decide which server a connector trusts and how it logs in, apart
-// from secrets and the choice of TLS.
+// SecurityKeys are the settings that decide which server a connector trusts and how it logs in,
+// apart from secrets and the choice of TLS.
 var SecurityKeys = []string{"server-name", "ca-file", "cert-file", "key-file", "alpn", "sasl"}
 
-// Security returns the values of those SecurityKeys that are set, and the names of all secrets under
-// keys such as password.file. It uses reflection so that no connector can forget one.
+// Security returns the values of those SecurityKeys that are set, and the names of all secrets
+// under keys such as password.file. It uses reflection so that no connector can forget one.
 func Security(s Settings) map[string]string {
 	found := map[string]string{}
 	findSecurity(found, "", reflect.ValueOf(s))

@@ -73,8 +73,8 @@ func (s *Settings) Load(b connector.Bridge) (connector.Dial, error) {
 
 type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// onlyTo restricts a dialer to the bridge's allowed servers. The client logs in at every broker that
-// Kafka announces, not only at those in the settings.
+// onlyTo restricts a dialer to the bridge's allowed servers. The client logs in at every broker
+// that Kafka announces, not only at those in the settings.
 func onlyTo(b connector.Bridge, dial dialer) dialer {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		same := func(server string) bool { return strings.EqualFold(connector.Address(server, "9092"), addr) }

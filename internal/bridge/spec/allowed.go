@@ -23,8 +23,8 @@ const serversFile = "allowed-servers"
 // serverList is the content of serversFile.
 type serverList struct {
 	lines []serverLine
-	// pinned says that some line has settings. Then every line allows only the settings that it has,
-	// since a single line that allowed any secret would expose the secrets of all other lines.
+	// pinned says that some line has settings. Then every line allows only the settings that it
+	// has, since a single line that allowed any secret would expose the secrets of all other lines.
 	pinned  bool
 	problem error // what is wrong with the first line that is not understood
 }
@@ -40,17 +40,20 @@ var pinnable = `(?:tls|` + strings.Join(connector.SecurityKeys, "|") +
 	`|(?:password|secret|secret-headers\.[^\s=]+)\.(?:file|variable))`
 
 var (
-	// settingsStart finds the end of the server. A space alone does not end it, since a URL may have one.
+	// settingsStart finds the end of the server. A space alone does not end it, since a URL may
+	// have one.
 	settingsStart = regexp.MustCompile(`(?i)[\s\pZ][\s\pZ{]*(?:[\w.-]+[\s\pZ]*=|` + pinnable + `(?:[\s\pZ:]|$))`)
-	// anyPin tells a line that is meant to pin settings from other text, which earlier releases ignored.
+	// anyPin tells a line that is meant to pin settings from other text, which earlier releases
+	// ignored.
 	anyPin      = regexp.MustCompile(`(?i)(?:^|[\s\pZ{]|^[^/]*[,;])` + pinnable + `[\s\pZ]*=`)
 	knownKey    = regexp.MustCompile(`^` + pinnable + `$`)
 	nextSetting = regexp.MustCompile(`^([^\s=]+) *= *("[^"]+"|'[^']+'|[^\s"'=,]+)(?:[ ,]+|$)`)
 	lineEnd     = regexp.MustCompile(`\r\n?|\n`)
 )
 
-// checkServers returns an error unless the file allows the bridge, or does not exist. It also returns
-// the value for connector.Bridge.Allowed. Errors do not name servers: a URL may have a token in it.
+// checkServers returns an error unless the file allows the bridge, or does not exist. It also
+// returns the value for connector.Bridge.Allowed. Errors do not name servers: a URL may have a
+// token in it.
 func (p *Plan) checkServers(file string) ([]string, error) {
 	text, err := files.ReadText(file)
 	if err != nil {

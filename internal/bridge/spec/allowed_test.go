@@ -73,7 +73,8 @@ func TestEveryKindOfBridgeIsPinned(t *testing.T) {
 		}
 		for _, pinned := range choices {
 			for _, used := range choices {
-				expectListed(t, kind.server+" "+pinned, pinned == used, kind.table+"\n"+strings.ReplaceAll(used, " ", "\n"))
+				table := kind.table + "\n" + strings.ReplaceAll(used, " ", "\n")
+				expectListed(t, kind.server+" "+pinned, pinned == used, table)
 			}
 		}
 	}

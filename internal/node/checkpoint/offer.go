@@ -102,8 +102,8 @@ type Voters struct {
 	Least  int               // how many votes are enough; 0: a full certificate is needed
 	Events *verify.Verifier  // verifies events with the same keys
 
-	// Spool lends the file in which a large snapshot waits until it is known to be certified. If Spool is
-	// nil, the snapshot waits in memory, which is not safe for a peer's offer.
+	// Spool lends the file in which a large snapshot waits until it is known to be certified. If
+	// Spool is nil, the snapshot waits in memory, which is not safe for a peer's offer.
 	Spool func(use func(*os.File) error) error
 }
 
@@ -141,8 +141,8 @@ func (v *Voters) Check(o *Offer) (*Position, *driver.Snapshot, error) {
 	return p, base, nil
 }
 
-// loadBase returns the encoded snapshot of an offer for the position p, whose Base is not known yet. Of
-// a spooled snapshot it loads only what the members have signed.
+// loadBase returns the encoded snapshot of an offer for the position p, whose Base is not known
+// yet. Of a spooled snapshot it loads only what the members have signed.
 func (v *Voters) loadBase(o *Offer, p Position) (encoded []byte, err error) {
 	if o.unread == nil {
 		return o.Base, nil

@@ -47,8 +47,8 @@ func newOffering(t testing.TB, payload int) *offering {
 	o.voters.Events = verify.NewVerifier(o.voters.Keys)
 	o.voters.Spool = disk.Spool
 
-	// Only the first judge links to its parent. The second is not later than its parent, and the third
-	// names its parent with a wrong birth round.
+	// Only the first judge links to its parent. The second is not later than its parent, and the
+	// third names its parent with a wrong birth round.
 	o.base.Round = 2
 	o.base.Births = []uint64{2}
 	for creator := range 3 {
@@ -148,7 +148,8 @@ func TestOneMemberCannotFillMemoryWithAnOffer(t *testing.T) {
 	t.Run("certified, with added events", func(t *testing.T) {
 		o := newOffering(t, 0)
 		for i := range int64(4) {
-			o.base.Events = append(o.base.Events, o.signed(event.Event{Creator: 3, Seq: 1, BirthRound: 2, Time: i}, large))
+			added := o.signed(event.Event{Creator: 3, Seq: 1, BirthRound: 2, Time: i}, large)
+			o.base.Events = append(o.base.Events, added)
 		}
 		expect(o, o.encode(3), nil)
 	})

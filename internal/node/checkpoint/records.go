@@ -27,8 +27,8 @@ type Progress struct {
 // Percent returns the part that has been read.
 func (p *Progress) Percent() int { return int(min(100, 100*p.Done.Load()/p.Total)) }
 
-// Bounds on a key, a value and all records together, in bytes. A record is copied several times on its
-// way to the disk, before it can be checked, so its bounds are not far above the real sizes.
+// Bounds on a key, a value and all records together, in bytes. A record is copied several times on
+// its way to the disk, before it can be checked, so its bounds are not far above the real sizes.
 const (
 	maxKey           = 1 << 20  // a real key has at most one name of 64 KiB
 	maxValue         = 24 << 20 // a real value has at most one replica.MaxCommand and a few names

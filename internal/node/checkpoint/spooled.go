@@ -13,10 +13,10 @@ import (
 	"github.com/foxmq/foxmq/internal/util/codec"
 )
 
-// Votes cover a snapshot through its anchor, a hash that is known only after the last event has been
-// read. So a large snapshot waits in a file, and this code finds its anchor with one event in memory
-// at a time. It only decides which bytes may be loaded: these then pass the same checks as a small
-// snapshot. docs/internals/wire.md has the encoding.
+// Votes cover a snapshot through its anchor, a hash that is known only after the last event has
+// been read. So a large snapshot waits in a file, and this code finds its anchor with one event in
+// memory at a time. It only decides which bytes may be loaded: these then pass the same checks as a
+// small snapshot. docs/internals/wire.md has the encoding.
 
 const (
 	maxEvents = 1 << 20                  // as in driver.DecodeSnapshot; indexing them takes 84 MiB
@@ -98,8 +98,8 @@ func (s *spooled) indexEvents(parts *partReader) {
 	}
 }
 
-// indexLast reads the members' last events. The anchor does not cover them, so it checks here that a
-// faulty member has made up at most one: its own.
+// indexLast reads the members' last events. The anchor does not cover them, so it checks here that
+// a faulty member has made up at most one: its own.
 func (s *spooled) indexLast(parts *partReader) {
 	previous := -1
 	for range parts.count(len(s.voters.Keys)) {
@@ -129,8 +129,8 @@ func (s *spooled) find(id event.ID) *spooledEvent {
 	return &s.events[s.byID[at]]
 }
 
-// markCommon marks the events that consensus.Snapshot.Common returns. It reads their parents from the
-// file again, since the lists of parents alone could fill the memory.
+// markCommon marks the events that consensus.Snapshot.Common returns. It reads their parents from
+// the file again, since the lists of parents alone could fill the memory.
 func (s *spooled) markCommon() (err error) {
 	for _, id := range s.judges {
 		if judge := s.find(id); judge != nil {
@@ -189,8 +189,8 @@ func (s *spooled) anchor() [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// load returns the encoding of the snapshot without the events that the anchor does not cover. A peer
-// can add any number of those to a certified snapshot.
+// load returns the encoding of the snapshot without the events that the anchor does not cover. A
+// peer can add any number of those to a certified snapshot.
 func (s *spooled) load() (encoded []byte, err error) {
 	count, size := s.measure()
 	for _, at := range s.last {
