@@ -40,6 +40,7 @@ type Broker struct {
 	shares     *quota.Ledger
 	queued     queueTotal
 	throttle   throttle.Throttle // limits the processor time of clients that read the history
+	checking   chan struct{}     // capacity 1; full while recalled messages are compared with the history
 	turns      *fair.Turns       // limits how many readers handle packets at a time
 	departures *netio.Departures // paces the clients that leave
 	releases   *netio.Departures // the departures of clients with claims, which must not wait behind the others
@@ -69,6 +70,7 @@ func New(config Config) (*Broker, error) {
 		conns:    connTable{open: map[*client]struct{}{}, newest: map[string]*client{}, evictable: map[*client]int64{}},
 		arrivals: netio.NewArrivals(), usersChanged: pace.NewSignal(),
 	}
+	b.checking = make(chan struct{}, 1)
 	b.turns = fair.NewTurns(config.Readers, netio.TurnWork)
 	b.departures, b.releases = netio.NewDepartures(), netio.NewDepartures()
 	b.calls = hookcall.NewWatcher(config.Readers)

@@ -18,12 +18,15 @@ const (
 // resumption is what earlier connections of a persistent session have left unfinished.
 type resumption struct {
 	client     *client
+	offered    uint64            // see replica.Session
 	unreleased replica.PacketIDs // the client's publishes that wait for PUBREL; owned by the reader
-	unread     int               // how many deliveries are not queued yet; guarded by outbox.mu
+
+	// These fields are guarded by outbox.mu.
+	unread         int      // how many deliveries are not queued yet
+	historyFilters []string // see replica.Resumption; less those that the client has unsubscribed from
 
 	// The apply goroutine owns these fields.
 	next, end uint64                 // the unread deliveries have numbers from next to end-1
-	offered   uint64                 // see replica.Session
 	paused    []replica.PausedReplay // those that have no placeholder in the queue yet
 }
 
@@ -43,17 +46,18 @@ func (d *dispatcher) resume(c *client, stored *replica.Session) []session.Entry[
 	}
 
 	r := &resumption{
-		client:     c,
-		unreleased: state.Unreleased,
-		unread:     stored.Waiting,
-		end:        stored.Next,
-		offered:    stored.Offered,
-		paused:     stored.Paused,
+		client:         c,
+		unreleased:     state.Unreleased,
+		unread:         stored.Waiting,
+		historyFilters: state.HistoryFilters,
+		end:            stored.Next,
+		offered:        stored.Offered,
+		paused:         stored.Paused,
 	}
 	c.resumed = r
 
 	w, current := r.window(firstWindow)
-	if !current {
+	if !current || needsCheck(w) {
 		return []session.Entry[outgoing]{r.mark()}
 	}
 	r.unread -= len(w.Deliveries)
@@ -79,7 +83,10 @@ func (r *resumption) reached() {
 	o := &r.client.outbox
 	o.whileConnected(func() { o.session.Pause() })
 
-	if w, current := r.window(laterWindow); current {
+	switch w, current := r.window(laterWindow); {
+	case needsCheck(w):
+		o.whileConnected(func() { r.client.helpers.Go(func() { r.check(w) }) })
+	case current:
 		r.queue(w)
 	}
 }
@@ -110,7 +117,14 @@ func (r *resumption) advance(w replica.Window) []session.Entry[outgoing] {
 		e.Free = true
 		e.Again = u.Number < r.offered
 		e.Received = u.Received
-		if c.shouldQueue(&e, u.Position.Index) {
+		if u.Unchecked {
+			// The check has failed. A client that may hold the packet identifier needs a PUBREL, or it
+			// would take a later message for a duplicate.
+			e.Received = e.Again && e.QoS == 2
+			e.Withheld = !e.Received
+		}
+
+		if u.Unchecked || c.shouldQueue(&e, u.Position.Index) {
 			traceQueued(&e)
 			entries = append(entries, e)
 		}
@@ -132,6 +146,22 @@ func (r *resumption) appendPaused(entries []session.Entry[outgoing], number uint
 		r.paused = r.paused[1:]
 	}
 	return entries
+}
+
+// resending reports whether deliveries of earlier connections may still wait to be sent again.
+// The caller holds mu, and the client is connected.
+func (o *outbox) resending() bool {
+	r := o.client.resumed
+	if r == nil {
+		return false
+	}
+	if r.unread > 0 {
+		return o.session.Unsent() <= r.offered
+	}
+	for first := range o.session.Queue() {
+		return first.Again
+	}
+	return false
 }
 
 // unread returns how many deliveries of a resumed session are not queued yet. The caller holds mu,

@@ -3,13 +3,12 @@ package broker
 import (
 	"sync"
 	"time"
-
-	"github.com/foxmq/foxmq/internal/cluster/level"
 )
 
-// Below level.ShortResumes, every node lists and hashes a session's whole queue for each CONNECT
-// that resumes it. Hundreds of devices with one client id would keep all other commands waiting.
-// So they take turns: a node has one such CONNECT in the stream for each client id.
+// A CONNECT that resumes a session makes every node pass over the session's whole queue if the
+// user changes, and always below level.ShortResumes. Hundreds of devices with one client id would
+// keep all other commands waiting. So they take turns: a node has one such CONNECT in the stream
+// for each client id.
 
 // resumeTurns has the lines of handshakes that wait for their turns. It is safe for concurrent use.
 type resumeTurns struct {
@@ -46,12 +45,8 @@ func (t *resumeTurns) leave(id string) {
 	}
 }
 
-// needsTurn reports whether the CONNECT may list a queue that the next CONNECT would list again.
-func (h *handshake) needsTurn() bool {
-	current := h.client.broker.config.Level
-	short := current != nil && current() >= level.ShortResumes
-	return !short && !h.clean && h.client.expiry > 0
-}
+// needsTurn reports whether the CONNECT may resume a session and leave it to the next CONNECT.
+func (h *handshake) needsTurn() bool { return !h.clean && h.client.expiry > 0 }
 
 // inTurn calls order when it is this handshake's turn. It refuses the client at the timeout.
 func (h *handshake) inTurn(timeout <-chan time.Time, order func() error) error {

@@ -19,7 +19,7 @@
 //	claim           claims on names; a node that is cut off from the cluster disconnects the clients that hold one
 //	subscribe       SUBSCRIBE and UNSUBSCRIBE: retained messages and the marker after the last one (foxmq-snapshot), the topics
 //	                that show who holds a claim and who is connected, work queues, receipts, $SYS
-//	history         subscriptions that read old messages
+//	history         subscriptions that read old messages, and the check of those that another node has read
 //	dispatch        results of the stream on their way into clients' queues
 //	outbox          a client's queue and its writer, and the limit on all queues together
 //	limits          users' shares of the node, and memory for long packets

@@ -3,6 +3,8 @@ package broker_test
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/broker"
@@ -45,6 +47,28 @@ func TestAUserWhoIsGoneByAnEntry(t *testing.T) {
 		late.gets("CONNACK 87", "closed")
 		if outcome, err := put(""); outcome != replica.Unknown || err != nil {
 			t.Errorf("removed twice: %v, %v", outcome, err)
+		}
+	})
+}
+
+func TestABatchOfEntriesRechecksEachClientOnce(t *testing.T) {
+	var checks atomic.Int64
+	config := broker.Config{
+		Users:          nobody{},
+		AllowAnonymous: func() bool { checks.Add(1); return true },
+		Entries:        func(*replica.KeyValue) bool { return true },
+	}
+	play(t, config, func(k *kit) {
+		k.join("client", mqtt.V5)
+		checksFor := func(entries int) int64 {
+			changed := replica.Result{Effects: []replica.Effect{{Kind: replica.Changed}}}
+			checks.Store(0)
+			_ = k.stream.Do(func(*replica.Machine) { k.broker.Applied(slices.Repeat([]replica.Result{changed}, entries)) })
+			return checks.Load()
+		}
+
+		if one, many := checksFor(1), checksFor(256); one == 0 || many != one {
+			t.Errorf("the login is checked %d times for one entry, and %d times for a batch", one, many)
 		}
 	})
 }

@@ -92,7 +92,7 @@ func (h *historyReader) run() {
 		if err != nil && c.persistent && time.Since(began) < unsubscribeGrace {
 			pace.Sleep(c.ctx, refreshInterval)
 		} else if err != nil {
-			h.disconnect(err)
+			c.disconnectReader(err)
 		}
 	}
 }
@@ -232,9 +232,12 @@ func (h *historyReader) anchored() bool {
 	return !slices.ContainsFunc(h.reading, func(b replica.Behind) bool { return b.From.Index == 0 })
 }
 
-func (h *historyReader) fail(err error) {
-	h.client.logRefusal("cannot read the history", zap.Error(err))
-	h.failed = errors.New("this node cannot read its history")
+func (h *historyReader) fail(err error) { h.failed = h.client.unreadableHistory(err) }
+
+// unreadableHistory logs an error of the disk, and returns the error that the client may see.
+func (c *client) unreadableHistory(err error) error {
+	c.logRefusal("cannot read the history", zap.Error(err))
+	return errors.New("this node cannot read its history")
 }
 
 // scan reads the next part of the history, and adds the messages for this client to the batch.
@@ -295,9 +298,9 @@ func (h *historyReader) nextMessages() (messages []replica.Past, to replica.Star
 	return messages, replica.Start{Index: min(h.reader.Index(), h.store.Last()+1)}
 }
 
-// disconnect closes the connection with the error as its reason string.
-func (h *historyReader) disconnect(err error) {
-	if c := h.client; c.closeExplained(mqtt.ImplementationSpecificError, explain(err)) {
+// disconnectReader closes the connection with the error as its reason string.
+func (c *client) disconnectReader(err error) {
+	if c.closeExplained(mqtt.ImplementationSpecificError, explain(err)) {
 		if gap, ok := errors.AsType[*history.GapError](err); ok {
 			c.recordLoss(loss.HistoryGap, max(gap.Next, gap.From+1)-gap.From)
 		}

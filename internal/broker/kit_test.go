@@ -69,6 +69,10 @@ func (s *fakeStream) serve(t testing.TB, config broker.Config) *broker.Broker {
 	}
 	s.broker = b
 	b.Restored(s.machine)
+	if config.History != nil {
+		s.history = config.History
+		s.history.Resume(s.machine)
+	}
 	return b
 }
 

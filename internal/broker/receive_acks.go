@@ -110,6 +110,11 @@ func (c *client) onPubrec(p *mqtt.Pubrec) error {
 	err := c.outbox.applyAck(func(s *session.Session[outgoing]) error {
 		c.outbox.traceAck(p.Type(), p.PacketID, p.Code)
 		next, err := s.PubRec(p.PacketID, p.Code.Failed())
+		if errors.Is(err, session.ErrUnknownID) && c.outbox.resending() {
+			// It may answer a PUBLISH of an earlier connection. After a PUBREL, the client would take
+			// the repeated PUBLISH for a new message.
+			return nil
+		}
 		if err == nil && p.Code.Failed() {
 			c.recordLoss(loss.ClientRefused, 1)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/broker"
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
@@ -25,6 +26,7 @@ var (
 type fakeStream struct {
 	machine *replica.Machine
 	broker  *broker.Broker
+	history *history.Store // nil unless the broker has one
 	loans   [256]replica.Publish
 	lent    []byte // the transactions of the batch
 	invalid int    // how many submitted commands the machine has found invalid
@@ -204,12 +206,19 @@ func (s *fakeStream) apply(results []replica.Result, batch []transaction) []repl
 		s.lent = append(replica.Header{Incarnation: 1, Number: s.number}.Append(s.lent), t.encoded...)
 		s.number++
 		s.machine.Apply(time.Now().UnixNano(), 0, s.lent[start:], &results[i])
+		s.record(&results[i])
 		results[i].Own, results[i].Token = true, t.token
 		if results[i].Outcome == replica.Invalid {
 			s.invalid++
 		}
 	}
 	return results
+}
+
+func (s *fakeStream) record(r *replica.Result) {
+	if s.history != nil {
+		s.history.Append(s.machine, r)
+	}
 }
 
 // elsewhere applies a command as another node's.
@@ -242,6 +251,7 @@ func (s *fakeStream) from(node int, number uint64, cmd replica.Command) {
 	_ = s.Do(func(m *replica.Machine) {
 		var r replica.Result
 		m.Apply(time.Now().UnixNano(), node, cmd.Append(replica.Header{Incarnation: 1, Number: number}.Append(nil)), &r)
+		s.record(&r)
 		s.broker.Applied([]replica.Result{r})
 	})
 }

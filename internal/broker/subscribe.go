@@ -226,6 +226,11 @@ func (c *client) onUnsubscribe(p *mqtt.Unsubscribe) error {
 			p.Filters, q.codes = append(p.Filters, sent), append(q.codes, mqtt.Success)
 		}
 	}
+	if c.resumed != nil {
+		for _, filter := range p.Filters {
+			c.resumed.unsubscribing(filter)
+		}
+	}
 	filterAt := func(i int) string { return p.Filters[i] }
 	return c.perform(q, requestSteps{
 		filter: filterAt,

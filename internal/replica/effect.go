@@ -114,6 +114,10 @@ type Session struct {
 type Unfinished struct {
 	*Delivery
 	Received bool // PUBREC was received, so PUBREL has to be sent instead of PUBLISH
+	// Unchecked says that another member, RecalledBy, has supplied the message in a Recall. The
+	// client's node must find the same message in its own history before it sends it.
+	Unchecked  bool
+	RecalledBy int
 }
 
 // Outcome reports whether a transaction took effect, and if not, why. It is the same on all nodes.

@@ -186,6 +186,7 @@ func (d *stateDigest) queue(q *queue) {
 		d.message(p.body.message)
 		d.body(p.body)
 		d.buffer = appendHolder(d.buffer, p.body.sender)
+		d.buffer = appendRecalledBy(d.buffer, p.body.recalledBy)
 	}
 }
 

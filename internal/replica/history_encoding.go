@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -69,6 +70,27 @@ func (d *decoder) past(end Start, most int) (messages []Past) {
 		d.Rest, last, messages = rest, p.Start(), append(messages, p)
 	}
 	return messages
+}
+
+// recalledMark begins the record of a body that a Recall has supplied. No other body begins so: it
+// would be holderMark with the unknown holder, which is never stored.
+var recalledMark = []byte{0, 0, 0, 0}
+
+func appendRecalledBy(dst []byte, by *node) []byte {
+	if by == nil {
+		return dst
+	}
+	return appendNumbers(append(dst, recalledMark...), uint64(by.member))
+}
+
+// recalledBy reads what appendRecalledBy wrote, and returns nil if it wrote nothing.
+func (l *loader) recalledBy() *node {
+	rest, marked := bytes.CutPrefix(l.Rest, recalledMark)
+	if !marked || l.machine.level < level.OwnRecalls {
+		return nil
+	}
+	l.Rest = rest
+	return l.machine.members.nodes[l.node()]
 }
 
 func (b *bookmark) appendKey(dst []byte) []byte {

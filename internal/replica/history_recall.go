@@ -11,6 +11,7 @@ import (
 
 // The state machine cannot read the history. For a persistent session it only keeps a position, the bookmark. The client's node reads the
 // messages and submits them in Recall commands, one batch at a time. They are queued like new messages, so QoS and takeover work as usual.
+// A faulty member could submit false messages, so other nodes check them (Unfinished.Unchecked).
 //
 // The stream grows while a Recall is being ordered, so Recalls alone never catch up. Near the end of the stream the state machine therefore
 // buffers ("parks") new messages, and sends them when the Recalls have reached the first parked message. From then on the subscriptions get
@@ -143,13 +144,18 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 	}
 	m.changes.touch(b)
 	m.meter.countRehash(b.bytes + s.subscriptionBytes)
-	if !m.sendPast(b, r.Messages, res) {
+
+	var by *node
+	if m.level >= level.OwnRecalls {
+		by = m.members.nodes[res.Node]
+	}
+	if !m.sendPast(b, r.Messages, by, res) {
 		return Applied
 	}
 	switch b.reading = b.reading.Moved(r.To); {
 	case b.parks == 0 && r.Near && b.reading.Begun(m):
 		m.startParking(b, m.index+1)
-	case b.parks > 0 && r.To.Index >= b.parks && m.sendPast(b, b.parked, res):
+	case b.parks > 0 && r.To.Index >= b.parks && m.sendPast(b, b.parked, nil, res):
 		for _, one := range b.reading {
 			m.sessions.filters.Subscribe(one.Filter, s, s.subscriptions[one.Filter].subscriptionOptions)
 			b.live = append(b.live, one.Filter)
@@ -160,7 +166,8 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 }
 
 // sendPast sends the messages that match the bookmark's subscriptions, and reports whether all of them fit into the queue.
-func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
+// The argument by becomes their body.recalledBy.
+func (m *Machine) sendPast(b *bookmark, messages []Past, by *node, res *Result) bool {
 	s := b.session
 	for i := range messages {
 		m.meter.count(len(b.reading)*messages[i].cost()/8, bytePrice)
@@ -169,6 +176,7 @@ func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
 			continue
 		}
 		p := pending{body: m.newBody(d.Message, d.Time, d.Position), via: newVia("", d.IDs), qos: d.QoS, retain: d.Retain, order: d.Order, sender: d.Sender}
+		p.body.recalledBy = by
 		if p.qos > 0 && !m.fits(s, p.body, p.ownBytes()) {
 			b.reading = b.reading.Moved(messages[i].Start())
 			return false
@@ -176,6 +184,17 @@ func (m *Machine) sendPast(b *bookmark, messages []Past, res *Result) bool {
 		m.send(s, p, res)
 	}
 	return true
+}
+
+// trustRecalled forgets which members have recalled a session's deliveries. A new cluster has
+// neither these members nor, as a rule, the history to check the deliveries against.
+func (m *Machine) trustRecalled(s *session) {
+	for _, p := range s.queue.from(0) {
+		if p.body.recalledBy != nil {
+			p.body.recalledBy = nil
+			m.changes.touch(p.body)
+		}
+	}
 }
 
 func (m *Machine) startParking(b *bookmark, from uint64) {

@@ -197,6 +197,7 @@ func (m *Machine) Resettle(members int) {
 	for _, s := range m.sessions.byClient {
 		s.conn = Conn{Number: 1} // a placeholder: it has incarnation 0, which no node ever uses
 		m.changes.touch(s)
+		m.trustRecalled(s)
 	}
 	for _, b := range m.bans.byTarget {
 		e := *b.BanEntry

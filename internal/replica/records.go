@@ -43,7 +43,8 @@ import (
 //	budgets       -                      the open check, and each member's outstanding work and answer (budget_encoding.go)
 //
 // From level 7 on, a retained message, a work queue and the body of a direct message begin with the user, operator or bridge that is
-// charged for them (account.go).
+// charged for them (account.go). From level 8 on, the body of a recalled message begins with the
+// member that has read it from the history (history_encoding.go).
 //
 // Numbers in keys have eight bytes in big-endian order. A key names a session by the index of the CONNECT that created it (createdAt).
 const (
@@ -152,6 +153,7 @@ func (b *body) appendKey(dst []byte) []byte {
 }
 
 func (b *body) appendValue(dst []byte) []byte {
+	dst = appendRecalledBy(dst, b.recalledBy)
 	return b.message.append(appendWithPosition(appendHolder(dst, b.sender), b.position, b.id, uint64(b.time)))
 }
 

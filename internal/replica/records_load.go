@@ -175,8 +175,10 @@ func (l *loader) bodyID() uint64 {
 }
 
 func (l *loader) body() record {
+	recalledBy := l.recalledBy()
 	sender := l.holder()
 	b := &body{position: l.position(), id: l.bodyID(), time: l.time(), message: l.newMessage()}
+	b.recalledBy = recalledBy
 	if sender.Kind != UnknownHolder && l.check(b.message.Direct, "a sender is stored for a message that is not a direct message") {
 		b.sender = l.machine.accounts.of(sender)
 	}

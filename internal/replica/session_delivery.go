@@ -86,6 +86,8 @@ type body struct {
 	jobs     int // how many of the uses are jobs (messages in work queues)
 	claims   claims
 	sender   *account // the sender of a direct message, from level.Shares on; otherwise nil
+
+	recalledBy *node // the member whose Recall has supplied the message, from level.OwnRecalls on; otherwise nil
 }
 
 func (m *Machine) newBody(msg *Message, time int64, position Position) *body {

@@ -2,6 +2,9 @@ package replica_test
 
 import (
 	"math"
+	"runtime"
+	"slices"
+	"testing"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
 	"github.com/foxmq/foxmq/internal/replica"
@@ -29,5 +32,116 @@ func listSessions(m *replica.Machine, res *replica.Result) {
 				s.Unreleased = append(s.Unreleased, uint16(id))
 			}
 		}
+	}
+}
+
+// resumptionCost returns the bytes that are allocated and digested when a session is resumed and
+// left. It has a backlog of expiring messages, and as many of its publishes wait for PUBREL.
+func resumptionCost(t *testing.T, at int, filter string, backlog int) (allocated uint64, digested int) {
+	m := replica.New(1, replica.DefaultLimits)
+	m.Raise(at)
+	var res replica.Result
+	apply := func(cmd replica.Command) {
+		m.Apply(second, 0, cmd.Append(replica.Header{Incarnation: 1, Number: m.Index()}.Append(nil)), &res)
+		if res.Outcome != replica.Applied {
+			t.Fatalf("%+v has the outcome %d", cmd, res.Outcome)
+		}
+	}
+
+	connect := &replica.Connect{Connection: 1, ClientID: "twin", Expiry: 60}
+	end := &replica.End{Connection: 1, HasUnsent: true}
+	apply(connect)
+	apply(&replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: filter, QoS: 1}}})
+	message := replica.Message{Topic: "t", QoS: 2, HasExpiry: true, Expiry: 60}
+	for i := range backlog {
+		apply(&replica.Publish{Connection: 1, PacketID: uint16(1 + i), Message: message})
+	}
+	apply(end)
+
+	const rounds = 20
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range rounds {
+		apply(connect)
+		if got := res.Effects[0].Session.Waiting; got != backlog {
+			t.Fatalf("%d messages wait, want %d", got, backlog)
+		}
+		digested = len(res.AppendDigest(nil))
+		apply(end)
+	}
+	runtime.ReadMemStats(&after)
+	return (after.TotalAlloc - before.TotalAlloc) / rounds, digested
+}
+
+func TestResumingCostsTheSameForAnyBacklog(t *testing.T) {
+	for _, filter := range []string{"t", "$share/g/t"} {
+		small, _ := resumptionCost(t, level.ShortResumes, filter, 1)
+		large, digested := resumptionCost(t, level.ShortResumes, filter, 60_000)
+		if large > small+2048 || digested > 32 {
+			t.Errorf("%s: %d bytes are allocated instead of %d, and %d digested", filter, large, small, digested)
+		}
+	}
+
+	if _, digested := resumptionCost(t, level.Shares, "t", 100); digested < 1000 {
+		t.Errorf("the digest of level 7 has only %d bytes, so it does not list the queue", digested)
+	}
+}
+
+func TestOverdueDeliveriesExpireWhenTheyAreWithdrawn(t *testing.T) {
+	for _, at := range []int{level.Shares, level.ShortResumes} {
+		r := newReloaded(t, at, replica.DefaultLimits)
+		r.every = 101
+		connect := &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60}
+		r.apply(0, connect)
+		r.apply(0, &replica.Subscribe{Connection: 1, Subscriptions: []replica.Subscription{{Filter: "t", QoS: 1}}})
+		for range 200 {
+			message := replica.Message{Topic: "t", QoS: 1, HasExpiry: true, Expiry: 1}
+			r.apply(0, &replica.Publish{Connection: 1, Message: message})
+		}
+
+		r.now += 2 * second
+		for _, unsent := range []uint64{200, 150, 150, 149, 64, 3, 0} {
+			r.apply(0, &replica.End{Connection: 1, HasUnsent: true, Unsent: unsent})
+			if got := r.apply(0, connect).Effects[0].Session.Waiting; got != int(unsent) {
+				t.Fatalf("level %d: %d messages wait, want the %d that were sent", at, got, unsent)
+			}
+		}
+	}
+}
+
+func TestOnlyOtherMembersCheckARecalledDelivery(t *testing.T) {
+	r := newReloaded(t, level.OwnRecalls, replica.DefaultLimits)
+	connect := &replica.Connect{Connection: 1, ClientID: "c", Expiry: 60}
+	message := replica.Message{Topic: "t/1", QoS: 1}
+	r.apply(0, connect)
+	version := r.apply(0, subscribeFrom(1, 1)).Index
+
+	// The first delivery is recalled. The second is parked, so every node has seen its message.
+	past := []replica.Past{{Position: replica.Position{Index: 1}, Message: &message}}
+	r.apply(0, &replica.Recall{Connection: 1, Version: version, To: replica.Start{Index: 2}, Near: true, Messages: past})
+	parked := r.apply(0, &replica.Publish{Connection: 1, Message: message}).Index
+	r.apply(0, &replica.Recall{Connection: 1, Version: version, To: replica.Start{Index: parked}})
+
+	for _, member := range []int{1, 2, 0} {
+		effects := r.apply(member, connect).Effects
+		if _, current := r.Window(effects[0].Conn, 0, 2, 2); current {
+			t.Error("a superseded connection can read the queue")
+		}
+
+		w, _ := r.twin.Window(effects[1].Conn, 0, 2, 2)
+		var unchecked []bool
+		for _, u := range w.Deliveries {
+			unchecked = append(unchecked, u.Unchecked)
+		}
+		if !slices.Equal(unchecked, []bool{member != 0, false}) {
+			t.Errorf("member %d has to check %v", member, unchecked)
+		}
+	}
+
+	r.Resettle(4)
+	r.reload()
+	conn := r.apply(3, connect).Effects[0].Conn
+	if w, _ := r.Window(conn, 0, 2, 2); w.Deliveries[0].Unchecked {
+		t.Error("a new cluster remembers a member of the old one")
 	}
 }
