@@ -16,10 +16,10 @@ import (
 	"github.com/foxmq/foxmq/internal/users"
 )
 
-// playAgreement plays a script at level.Shares. The rise has index 1.
+// playAgreement plays a script at level.Highest. The rise has index 1.
 func playAgreement(t *testing.T, config broker.Config, script func(k *kit)) {
 	t.Helper()
-	config.Level, config.MaxSessionExpiry = func() uint64 { return level.Shares }, time.Hour
+	config.Level, config.MaxSessionExpiry = func() uint64 { return level.Highest }, time.Hour
 	config.NamesUsers = func() bool { return true }
 	play(t, config, func(k *kit) {
 		k.stream.rise(t)

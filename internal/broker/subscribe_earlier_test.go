@@ -31,7 +31,7 @@ func TestUnsubscribeFromAFilterThatHasGainedAMeaning(t *testing.T) {
 						p.subscribe("plain/" + filter)
 					}
 					k.stream.rise(t)
-					at.Store(level.Shares)
+					at.Store(level.Highest)
 					if subscribed != "before" {
 						p.subscribe(filter)
 					}
@@ -64,7 +64,7 @@ func TestUnsubscribeFromAnEarlierFilterThatAHookHasRewritten(t *testing.T) {
 				p := k.join("c", mqtt.V5, resuming)
 				p.subscribe("plain/" + filter)
 				k.stream.rise(t)
-				at.Store(level.Shares)
+				at.Store(level.Highest)
 				p.send(&mqtt.Unsubscribe{PacketID: 2, Filters: []string{filter, filter}})
 				p.gets("UNSUBACK #2 00 11")
 			})
@@ -74,7 +74,7 @@ func TestUnsubscribeFromAnEarlierFilterThatAHookHasRewritten(t *testing.T) {
 
 func TestLeaveAWorkQueueUnderEMQXTopics(t *testing.T) {
 	for _, filter := range []string{"$queue/a/t", "$queue/a"} {
-		config := broker.Config{EMQXTopics: true, Level: func() uint64 { return level.Shares }, MaxSessionExpiry: time.Hour}
+		config := broker.Config{EMQXTopics: true, Level: func() uint64 { return level.Highest }, MaxSessionExpiry: time.Hour}
 		play(t, config, func(k *kit) {
 			_ = k.stream.Do(k.broker.Restored)
 			k.stream.rise(t)

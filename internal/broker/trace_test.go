@@ -75,7 +75,7 @@ func TestTraceOfRefusals(t *testing.T) {
 }
 
 func TestTraceOfARepeatedID(t *testing.T) {
-	traced(t, broker.Config{Level: func() uint64 { return level.Shares }}, func(k *kit) {
+	traced(t, broker.Config{Level: func() uint64 { return level.Highest }}, func(k *kit) {
 		k.stream.rise(k.t)
 		pub := k.join("pub", mqtt.V5)
 		for id := range uint16(2) {
