@@ -20,7 +20,8 @@ const (
 	keyBytePrice     = 2 * time.Microsecond   // a byte of a command with public keys or signatures
 	stepPrice        = 25 * time.Nanosecond   // an item that is examined
 	recipientPrice   = 100 * time.Nanosecond  // a subscription or queue that matches a message
-	deliveryPrice    = 200 * time.Nanosecond  // a delivery that is queued, sent or removed
+	deliveryPrice    = 200 * time.Nanosecond  // a delivery that is queued or removed
+	effectPrice      = 700 * time.Nanosecond  // a delivery that is passed to the broker, or reported as dropped
 	jobPrice         = 500 * time.Nanosecond  // a job that is added, moved or removed
 	recordPrice      = 4 * time.Microsecond   // a session, subscription or the like that changes
 	bridgePrice      = 100 * time.Microsecond // a bridge whose configuration every node reads again

@@ -187,26 +187,29 @@ func (m *Machine) deliverToSessions(from *session, msg *Message, res *Result) {
 func (m *Machine) send(s *session, p pending, res *Result) {
 	switch {
 	case p.qos == 0:
-		res.send(s, 0, &p)
+		m.addSend(s, 0, &p, res)
 	case !m.fits(s, p.body, p.ownBytes()):
 		m.loseOverflow(s, p.body, p.ownBytes())
 		m.overflow(s, res)
 	default:
 		number := m.reserve(s, 1)
 		m.enqueue(s, number, p)
-		res.send(s, number, &p)
+		m.addSend(s, number, &p, res)
 	}
 }
 
-// send adds a Send effect if the session is connected.
-func (r *Result) send(s *session, number uint64, p *pending) {
+// addSend adds a Send effect if the session is connected.
+func (m *Machine) addSend(s *session, number uint64, p *pending, res *Result) {
 	if s.connected {
-		r.Effects = append(r.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: p.delivery(number)})
+		m.meter.count(1, effectPrice)
+		res.Effects = append(res.Effects, Effect{Kind: Send, Conn: s.conn, ClientID: s.client, Delivery: p.delivery(number)})
 	}
 }
 
 // overflow counts a delivery that exceeds a limit. If the session is connected, an Overflow effect closes its connection.
 func (m *Machine) overflow(s *session, res *Result) {
+	m.meter.count(1, effectPrice)
+
 	m.counts.QueueRefused++
 	if s.connected {
 		res.effect(Overflow, s)

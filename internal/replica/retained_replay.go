@@ -142,7 +142,7 @@ func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
 	s := c.sub.session
 	switch {
 	case p.qos == 0:
-		res.send(s, 0, &p)
+		m.addSend(s, 0, &p, res)
 	case !m.roomInAll(p.body, p.ownBytes(), m.overhead()) || m.exceedsDelivery(s, p.body, p.ownBytes()).found():
 		m.lose(m.shortage(s, p.body, p.ownBytes()), s.owner(), 1)
 		m.overflow(s, res)
@@ -150,7 +150,7 @@ func (m *Machine) sendRetained(c *cursor, p pending, res *Result) bool {
 	default:
 		s.queue.offered = max(s.queue.offered, c.next+1)
 		m.enqueue(s, c.next, p)
-		res.send(s, c.next, &p)
+		m.addSend(s, c.next, &p, res)
 		c.next++
 	}
 	return true

@@ -256,6 +256,7 @@ func (m *Machine) assignJobs(res *Result) {
 }
 
 func (m *Machine) assign(j *job, w *worker, res *Result) {
+	m.meter.count(1, effectPrice)
 	m.meter.count(j.body.message.size(), bytePrice)
 
 	s, msg := w.session, j.body.message

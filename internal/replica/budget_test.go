@@ -1,0 +1,291 @@
+package replica_test
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// manyPromises has a high price, but is refused at once.
+var manyPromises = &replica.Rise{Level: 99, Promises: slices.Repeat([]event.LevelPromise{{Level: 99}}, 100)}
+
+// exhaust uses up a member's budget, and returns how much work that took.
+func (p *priced) exhaust(member int) (work time.Duration) {
+	for !p.OverBudget(member) {
+		if work > time.Minute {
+			p.t.Fatal("the member has no budget")
+		}
+		p.Apply(p.now, member, p.encode(member, manyPromises), &p.res)
+		work += p.Price()
+	}
+	return work
+}
+
+func (p *priced) answer(answer replica.CheckAnswer, members ...int) {
+	for _, member := range members {
+		p.must(member, &replica.CaughtUp{Check: p.BudgetCheck().Index, Answer: answer})
+	}
+}
+
+// reload replaces the machine by one that is loaded from its records.
+func (p *priced) reload() {
+	p.t.Helper()
+	disk := records{}
+	p.Flush(func(_, _ []byte) {})
+	p.EachRecord(func(key, value []byte) { disk[string(key)] = value })
+
+	loaded, err := replica.Load(4, replica.DefaultLimits, disk.sorted())
+	if err != nil || loaded.Hash() != p.Hash() {
+		p.t.Fatalf("the state is not loaded as it was: %v", err)
+	}
+	p.Machine = loaded
+}
+
+func TestMemberOverBudgetMayOnlyAnswer(t *testing.T) {
+	p := newPriced(t)
+	if work := p.exhaust(3); work > replica.BaseBudget+p.Price() {
+		t.Errorf("the member has caused %v of work", work)
+	}
+	p.now += 100 * second // neither time nor a restart renews the budget
+	p.must(0, &replica.Tick{})
+	p.headers[3] = replica.Header{Incarnation: 2}
+	p.reload()
+
+	tick := p.encode(3, &replica.Tick{})
+	answer := p.encode(3, &replica.CaughtUp{Check: 1, Answer: replica.GoOn})
+	if p.Admits(3, 0, tick) || p.Admits(3, 0, nil) || p.Admits(3, 1, answer) {
+		t.Error("a transaction is admitted beyond the budget")
+	}
+	if !p.Admits(3, 0, answer) || !p.Admits(0, 1, tick) {
+		t.Error("the member's answer, or another member's transaction, is skipped")
+	}
+}
+
+func TestCheckEndsWithAllAnswersOrASupermajorityThatGoesOn(t *testing.T) {
+	for _, c := range []struct {
+		reached, goOn []int
+		ends          bool
+	}{
+		{reached: []int{0, 1, 2, 3}, ends: true},
+		{reached: []int{0, 1, 2}, goOn: []int{0, 1, 2}, ends: true},
+		{reached: []int{0, 1, 2}, goOn: []int{0, 1}},
+		{reached: []int{3, 3, 3, 3}, goOn: []int{3, 3, 3}},
+	} {
+		p := newPriced(t)
+		p.exhaust(3)
+		p.answer(replica.Reached, c.reached...)
+		p.reload()
+		p.answer(replica.GoOn, c.goOn...)
+
+		if p.OverBudget(3) == c.ends {
+			t.Errorf("%+v: over budget is %t", c, p.OverBudget(3))
+		}
+	}
+}
+
+func TestCheckCoversOnlyEarlierWork(t *testing.T) {
+	p := newPriced(t)
+	p.exhaust(3)
+	first := p.BudgetCheck()
+	p.answer(replica.GoOn, 0, 1, 2)
+	if work := p.exhaust(3); work > first.Work+p.Price() {
+		t.Errorf("a check of %v has allowed %v more", first.Work, work)
+	}
+
+	for member := range 4 {
+		p.must(member, &replica.CaughtUp{Check: first.Index, Answer: replica.GoOn})
+	}
+	if !p.OverBudget(3) {
+		t.Error("answers to an earlier check have ended this one")
+	}
+}
+
+func TestBudgetGrowsWithTheLatencyOfCorrectMembers(t *testing.T) {
+	const latency = 100 * time.Millisecond
+	for _, lie := range []time.Duration{0, replica.MaxLatency} {
+		p := newPriced(t)
+		p.exhaust(3)
+		for member, reported := range []time.Duration{latency, lie, latency} {
+			p.must(member, &replica.CaughtUp{Check: p.BudgetCheck().Index, Answer: replica.GoOn, Latency: reported})
+		}
+		p.reload()
+
+		if got, want := p.exhaust(1), replica.BaseBudget+2*latency; (got - want).Abs() > p.Price() {
+			t.Errorf("with a lie of %v the budget is %v, want %v", lie, got, want)
+		}
+	}
+}
+
+func TestEarlierLevelsAndSingleNodesHaveNoBudgets(t *testing.T) {
+	for members, at := range map[int]int{4: level.Shares, 1: level.Highest} {
+		m := replica.New(members, replica.DefaultLimits)
+		m.Raise(at)
+		for number := range uint64(100) {
+			header := replica.Header{Incarnation: 1, Number: number}
+			m.Apply(second, 0, manyPromises.Append(header.Append(nil)), &replica.Result{})
+		}
+
+		if m.OverBudget(0) || m.BudgetCheck() != nil {
+			t.Errorf("%d members at level %d have budgets", members, at)
+		}
+	}
+}
+
+func TestCheckDoesNotWaitForARemovedMember(t *testing.T) {
+	p := newPriced(t)
+	larger, _ := p.nextList(1)
+	next, err := membership.Founding(larger.Keys()[:4]).Next([]int{3}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for member := range 3 {
+		p.must(member, &replica.Approve{List: next, Until: math.MaxInt64})
+		p.exhaust(member)
+	}
+	p.answer(replica.Reached, 0, 1, 2)
+
+	p.SetMembers(p.Poll().Decided)
+	if p.OverBudget(0) {
+		t.Fatal("no member can submit the first transaction under the new list")
+	}
+	p.must(0, &replica.Tick{})
+	p.answer(replica.Reached, 0, 1, 2)
+	if p.BudgetCheck() != nil || p.OverBudget(0) {
+		t.Errorf("the check is still open: %+v", p.BudgetCheck())
+	}
+}
+
+// Wills times subscribers is more work than one transaction may do. Every will still comes once, and
+// before its client's next connection.
+func TestManyWillsArePublishedInSlices(t *testing.T) {
+	const wills, subscribers = 3000, 400
+	for name, like := range map[string]replica.Connect{
+		"local sessions":      {},
+		"persistent sessions": {Expiry: replica.Never},
+		"delayed wills":       {Expiry: replica.Never, WillDelay: 10},
+		"expiring sessions":   {Expiry: 10, WillDelay: 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPriced(t)
+			p.subscribers(subscribers, "t")
+			like.Will = &replica.Message{Topic: "t"}
+			p.crowd(3, wills, like, nil)
+			last := fmt.Sprint("client", p.clients)
+
+			published := map[string]bool{}
+			observe := func() {
+				if p.Price() > 2*replica.BaseBudget {
+					t.Fatalf("one transaction counts %v", p.Price())
+				}
+				for _, e := range p.res.Effects {
+					if e.Kind == replica.Deliver && published[e.ClientID] {
+						t.Fatalf("the will of %s comes twice", e.ClientID)
+					}
+					if e.Kind == replica.Deliver {
+						published[e.ClientID] = true
+					}
+				}
+				p.reload()
+			}
+
+			p.headers[3] = replica.Header{Incarnation: 2}
+			p.must(3, &replica.Tick{})
+			observe()
+			p.must(0, p.later(&replica.Tick{}))
+			observe()
+			p.must(0, &replica.Tick{})
+			if len(p.res.Effects) > 0 || published[last] {
+				t.Fatal("wills are published beyond the budget")
+			}
+
+			p.must(2, &replica.Connect{Connection: 1, ClientID: last, Expiry: 60})
+			observe()
+			resumed := p.res.Effects[len(p.res.Effects)-1].Session.Present
+			if !published[last] || resumed != (like.Expiry == replica.Never) {
+				t.Errorf("at the next connection: will published %t, session present %t", published[last], resumed)
+			}
+
+			for p.BudgetCheck() != nil {
+				p.answer(replica.GoOn, 0, 1, 2)
+				observe()
+			}
+			if len(published) != wills {
+				t.Errorf("%d of %d wills are published", len(published), wills)
+			}
+		})
+	}
+}
+
+func TestRestoreClearsBudgetsAndKeepsWaitingWills(t *testing.T) {
+	p := newPriced(t)
+	p.crowd(3, 1, replica.Connect{Will: &replica.Message{Topic: "t"}}, nil)
+	p.exhaust(1)
+	p.Overload(3)
+	p.Resettle(4)
+	p.reload()
+
+	if _, _, due := p.Deadline(); !due || p.OverBudget(1) || p.BudgetCheck() != nil {
+		t.Errorf("a transaction is due: %t; the open check is %+v", due, p.BudgetCheck())
+	}
+	p.must(2, &replica.Tick{})
+	if len(p.res.Effects) != 1 || p.res.Effects[0].Kind != replica.Deliver {
+		t.Errorf("the first transaction has the effects %+v, want the will", p.res.Effects)
+	}
+}
+
+// Moving shared deliveries asks every full member for every message, but only up to a bound.
+func TestMovingDeliveriesPastFullMembersIsBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it works up to the bound")
+	}
+	p := newPriced(t)
+	p.backlog(30_000, "$share/g/t")
+	p.subscribers(10_000, "$share/g/t")
+	p.must(0, &replica.SetQuota{User: "crowd"})
+	p.crowd(2, 1, replica.Connect{}, func(c uint64) { p.must(2, subscription(c, "$share/g/t")) })
+
+	p.must(0, &replica.End{Connection: 1})
+	if p.Price() > 9*replica.BaseBudget || p.Counts().Queued != 30_000 {
+		t.Errorf("it counts %v, and leaves %d deliveries", p.Price(), p.Counts().Queued)
+	}
+}
+
+func TestCommandsHaveALimitedNumberOfFilters(t *testing.T) {
+	for count, valid := range map[int]bool{replica.MaxFilters: true, replica.MaxFilters + 1: false} {
+		filters := slices.Repeat([]string{"t"}, count)
+		for _, cmd := range []replica.Command{subscription(1, filters...), &replica.Unsubscribe{Connection: 1, Filters: filters}} {
+			if _, err := replica.DecodeCommand(cmd.Append(nil)); (err == nil) != valid {
+				t.Errorf("%T with %d filters: %v", cmd, count, err)
+			}
+		}
+	}
+}
+
+// Any command may meet sessions that wait for the budget. A loaded machine must then do the same.
+func TestAnyCommandsWhileTimersAreOverdue(t *testing.T) {
+	for seed := range uint64(20) {
+		r := newReloaded(t, level.Highest, replica.DefaultLimits)
+		r.every = 5
+		x := anyFields{rand.New(rand.NewPCG(seed, 1)), r.Machine}
+
+		for i := range 400 {
+			r.now += anyOf[int64](x, 1, 1, 3e8)
+			r.apply(x.IntN(2), x.command())
+			if i%40 == 39 {
+				r.Overload(0)
+				r.twin.Overload(0)
+			}
+			if check := r.BudgetCheck(); check != nil && x.IntN(6) == 0 {
+				r.apply(x.IntN(4), &replica.CaughtUp{Check: check.Index, Answer: replica.GoOn})
+			}
+		}
+	}
+}
