@@ -52,6 +52,7 @@ func (n *Node) Message(from int, m *event.Message) error {
 	if !n.verify(from, m) {
 		return errForgedEvent
 	}
+	n.awaitRoom(from, m.Events)
 	n.deliver(from, mail{message: m, fresh: fresh}, n.stopped)
 	return nil
 }

@@ -4,7 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // Estimated costs of messages that bring nothing new, in ns on a slow core.
@@ -60,6 +62,37 @@ func (n *Node) throttlePeer(from int, cost int64) {
 	case <-time.After(pause):
 	case <-n.stopped:
 	}
+}
+
+// Consensus holds the events of its latest rounds in memory. While those of one member have more than
+// memberPayload bytes, its further events are accepted only at crowdedRate bytes per second. They are
+// never refused, since the next round may depend on them.
+const (
+	memberPayload = 48 << 20
+	crowdedRate   = 2 << 20
+	roomCheck     = 10 * time.Millisecond // how often a waiting peer looks for room
+)
+
+// awaitRoom delays a peer's own events while it has too much payload in memory. It runs on the peer's
+// goroutine.
+func (n *Node) awaitRoom(from int, events []*event.Event) {
+	var wait time.Duration
+	for _, e := range events {
+		if e.Creator == from {
+			wait += time.Duration(len(e.Payload)) * (time.Second / crowdedRate)
+		}
+	}
+
+	for ; wait > 0 && n.crowdedBy(from) && !pace.Closed(n.stopped); wait -= roomCheck {
+		time.Sleep(min(wait, roomCheck))
+	}
+}
+
+// crowdedBy reports whether a member has too much payload in memory. A node that catches up has to
+// take what the others have accepted.
+func (n *Node) crowdedBy(slot int) bool {
+	s := n.driverStatus.Load()
+	return s != nil && s.State == driver.Active && s.Peers[slot].Payload >= memberPayload
 }
 
 // wastedCost returns the cost in ns of a message's events that are already known or too old, and the number of the other events. Known

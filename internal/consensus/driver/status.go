@@ -49,6 +49,7 @@ type PeerStatus struct {
 	Forks     uint64 // number of forks among the events that the peer created; a correct member has none
 	Handed    uint64 // approximate bytes sent to it on request
 	Again     uint64 // the part of those bytes that it had been sent before
+	Payload   int    // payload bytes in its events that are not ancient
 }
 
 // Status returns the driver's current status.
@@ -75,7 +76,16 @@ func (d *Driver) Status() Status {
 	}
 	for i := range d.peers {
 		if p := &d.peers[i]; i != d.self {
-			s.Peers[i] = PeerStatus{p.connected, p.booting, d.creator.seq - min(d.creator.seq, p.echo), p.delay, p.forks, p.handed, p.repeated}
+			s.Peers[i] = PeerStatus{
+				Connected: p.connected,
+				Observing: p.booting,
+				Lag:       d.creator.seq - min(d.creator.seq, p.echo),
+				Delay:     p.delay,
+				Forks:     p.forks,
+				Handed:    p.handed,
+				Again:     p.repeated,
+				Payload:   d.window.payload[i],
+			}
 		}
 	}
 	return s

@@ -65,6 +65,7 @@ type window struct {
 	bytes   int                  // payload bytes of all events
 	tips    [][]*vertex          // by creator: the last event of each branch, by sequence number, then by ID
 	recent  []int                // by creator: number of its events that are not ancient
+	payload []int                // by creator: payload bytes of those events
 	vouched []int                // by member: number of events that it has vouched for (see vouch) and that are not ancient
 	next    uint64               // index of the next vertex
 	earlier uint64               // index of the next vertex added by addOlder
@@ -101,6 +102,7 @@ func newWindow(members int, limits *Limits) *window {
 		ancient: 1,
 		tips:    make([][]*vertex, members),
 		recent:  make([]int, members),
+		payload: make([]int, members),
 		vouched: make([]int, members),
 		next:    firstIndex,
 	}
@@ -136,6 +138,7 @@ func (w *window) add(e *event.Event, self int) *vertex {
 	w.byID[e.ID()] = v
 	w.byRound[e.BirthRound] = append(w.byRound[e.BirthRound], v)
 	w.recent[e.Creator]++
+	w.payload[e.Creator] += len(e.Payload)
 	w.bytes += len(e.Payload)
 	w.addTip(v)
 	switch {
@@ -296,6 +299,7 @@ func (w *window) expireAncient(ancient uint64) {
 			v.ancient = true
 			w.markDone(v)
 			w.recent[v.event.Creator]--
+			w.payload[v.event.Creator] -= len(v.event.Payload)
 			if v.vouched {
 				w.vouched[v.voucher]--
 			}
