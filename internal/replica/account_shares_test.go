@@ -288,8 +288,9 @@ func waits(w *town) bool {
 	mine, _ := w.ViewWorkQueue("bobs")
 	operators, _ := w.ViewWorkQueue("operators")
 	return sent && mine.Live.Waiting == 1 && operators.Live.Waiting == 1 &&
-		slices.ContainsFunc(w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 9}).session.Unfinished,
-			func(u replica.Unfinished) bool { return u.Message.Topic == "bob/1" })
+		w.enter("bob", replica.Connect{ClientID: "sleeper", Expiry: 9}).admitted &&
+		slices.ContainsFunc(slices.Collect(w.ViewQueue("sleeper")),
+			func(d *replica.Delivery) bool { return d.Message.Topic == "bob/1" })
 }
 
 func retains(w *town) bool {
@@ -743,7 +744,7 @@ func TestWhatWasStoredBelowTheLevelStays(t *testing.T) {
 		t.Errorf("a queue that the operator has set belongs to %v", q.Owner)
 	}
 	eve := w.enter("eve", replica.Connect{ClientID: "old", Expiry: 1000, Bound: true})
-	if !eve.admitted || len(eve.session.Unfinished) != 64 {
+	if !eve.admitted || eve.session.Waiting != 64 {
 		t.Fatalf("the session cannot be resumed by its user: %+v", eve.session)
 	}
 	for i := range 64 {
@@ -824,7 +825,7 @@ func TestABoundClientIDStaysWithItsUser(t *testing.T) {
 		}
 		bob.leave()
 	}
-	if bob = w.enter("bob", login); !bob.admitted || len(bob.session.Unfinished) != 1 {
+	if bob = w.enter("bob", login); !bob.admitted || bob.session.Waiting != 1 {
 		t.Fatalf("the session's own user gets %+v", bob.session)
 	}
 	w.do(quotaOf("", replica.PoolConnections, 0))
