@@ -40,8 +40,12 @@ func (s *Server) erase(ctx context.Context, in *erasure) (none, error) {
 		return none{}, notFound("there is no message at that position")
 	}
 	outcome, err := s.cfg.Broker.Put(ctx, history.Erasure(p))
-	if err == nil && outcome != replica.Applied {
-		err = errors.New("the cluster has reached its limit on stored entries, such as users and erasures")
+	switch {
+	case err != nil || outcome == replica.Applied:
+	case outcome == replica.Invalid:
+		err = notFound("there is no message at that position")
+	default:
+		err = errors.New("the limit on erasures is reached; ask another node, or remove users below machine level 8")
 	}
 	return none{}, LevelError(err)
 }

@@ -143,6 +143,19 @@ func (s *keyValues) remove(e *storedKeyValue) {
 	s.changes.drop(e)
 }
 
+// resettle gives all entries to member 0; see Machine.Resettle.
+func (s *keyValues) resettle() {
+	for _, stored := range s.byKey {
+		e := *stored.KeyValue
+		s.count(&e, -1)
+		e.Node = 0
+		s.count(&e, 1)
+
+		stored.KeyValue = &e
+		s.changes.touch(stored)
+	}
+}
+
 func (c *Put) apply(m *Machine, res *Result) Outcome {
 	e := &KeyValue{Key: c.Key, Value: c.Value, Node: res.Node, Index: m.index}
 	permanent := m.level >= level.CheckedEntries && !e.isUser()

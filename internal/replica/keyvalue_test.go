@@ -93,7 +93,7 @@ func TestErasuresFromBeforeTheRiseStay(t *testing.T) {
 	for _, key := range keys {
 		r.expectPut(3, key, "", replica.Invalid)
 	}
-	if got := r.Counts().Entries; got != len(keys) {
+	if got := r.Counts().PermanentEntries; got != len(keys) {
 		t.Errorf("%d entries are left of %d", got, len(keys))
 	}
 

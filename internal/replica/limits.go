@@ -117,6 +117,10 @@ type Counts struct {
 	Entries       int `json:"entries"`       // key-value entries, such as users of the cluster
 	EntryBytes    int `json:"entry_bytes"`   // size of their keys and values
 
+	// From level.CheckedEntries on, these entries are not users, and take no room from them.
+	PermanentEntries    int `json:"permanent_entries"`
+	PermanentEntryBytes int `json:"permanent_entry_bytes"`
+
 	RetainedRefused      uint64 `json:"retained_refused"`      // messages not retained because of Limits
 	ConnectsRefused      uint64 `json:"connects_refused"`      // connections refused because of Limits
 	SubscriptionsRefused uint64 `json:"subscriptions_refused"` // subscriptions refused because of Limits
@@ -176,6 +180,10 @@ func (m *Machine) Counts() Counts {
 	c.ClaimsVacant, c.ClaimsWaiting = len(m.claims.lapsed), m.claims.tickets-m.claims.lines.Len()
 	c.ClaimsHeld = m.claims.lines.Len() - c.ClaimsVacant
 	c.Entries, c.EntryBytes = len(m.keyValues.byKey), m.keyValues.bytes
+	if m.level >= level.CheckedEntries {
+		c.PermanentEntries = c.Entries - m.keyValues.users
+		c.PermanentEntryBytes = c.EntryBytes - m.keyValues.userBytes
+	}
 	c.Applied, c.Repeated, c.Stale = m.outcomes[Applied], m.outcomes[Repeated], m.outcomes[Stale]
 	c.Invalid, c.Ignored = m.outcomes[Invalid], m.outcomes[Ignored]
 	return c

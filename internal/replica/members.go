@@ -208,10 +208,6 @@ func (m *Machine) Resettle(members int) {
 		t.node = 0
 		m.changes.touch(t)
 	}
-	for _, stored := range m.keyValues.byKey {
-		e := *stored.KeyValue
-		e.Node, stored.KeyValue = 0, &e
-		m.changes.touch(stored)
-	}
+	m.keyValues.resettle()
 	m.forgetAuthors()
 }

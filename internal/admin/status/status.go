@@ -155,8 +155,8 @@ func (s *Status) SetLimits(own Limits) {
 		replicated("timers", used.Timers, most.Timers, false),
 		replicated("size of timers", used.TimerBytes, most.TimerBytes, true),
 		replicated("bans", used.Bans, most.Bans, false),
-		replicated("users", used.Entries, most.Entries, false),
-		replicated("size of users", used.EntryBytes, most.EntryBytes, true),
+		replicated("users", used.Entries-used.PermanentEntries, most.Entries, false),
+		replicated("size of users", used.EntryBytes-used.PermanentEntryBytes, most.EntryBytes, true),
 	}
 }
 

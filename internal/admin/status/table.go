@@ -57,6 +57,8 @@ var metrics = []metric{
 	{"Node.Machine.Bans", "machine_bans", "Bans in force."},
 	{"Node.Machine.Entries", "machine_entries", "Entries that operators have stored in the replicated state, such as users of the cluster."},
 	{"Node.Machine.EntryBytes", "machine_entry_bytes", "Size of the names and values of the entries that operators have stored."},
+	{"Node.Machine.PermanentEntries", "machine_permanent_entries", "Entries that cannot be removed, such as erasures."},
+	{"Node.Machine.PermanentEntryBytes", "machine_permanent_entry_bytes", "Size of the permanent entries."},
 	{"Node.Machine.RetainedRefused", "machine_retained_refused_total", "Messages not retained because of a limit."},
 	{"Node.Machine.ConnectsRefused", "machine_connects_refused_total", "Connections refused because of a limit of the cluster."},
 	{"Node.Machine.SubscriptionsRefused", "machine_subscriptions_refused_total", "Subscriptions refused because of a limit of the cluster."},

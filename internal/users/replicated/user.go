@@ -83,7 +83,7 @@ func readAccount(e *replica.KeyValue) (*account, error) {
 // Bounds of a page of List.
 const (
 	pageUsers = 50_000
-	pageBytes = 16 << 20 // the total size of a page's entries
+	pageBytes = 8 << 20 // of keys and values; in JSON they can take six times as much, and foxmq reads 64 MiB
 )
 
 // Listed is a user in a list.
@@ -106,7 +106,8 @@ func (s *Store) List(after string) (page []Listed, more bool) {
 		if r == nil {
 			continue // removed meanwhile
 		}
-		if bytes += len(r.entry.Value); len(page) == pageUsers || bytes > pageBytes {
+		bytes += len(r.entry.Key) + len(r.entry.Value)
+		if len(page) == pageUsers || bytes > pageBytes {
 			return page, true
 		}
 		page = append(page, Listed{u.name, cmp.Or(s.account(u), &account{}).User, r.entry})
