@@ -13,7 +13,7 @@ check test test-system test-docker manifest: export GOFLAGS := $(shell $(GO) env
 
 .DEFAULT_GOAL := build
 .PHONY: build dev test test-system check fmt help bench abuse test-race test-long fuzz vuln chaos chaos-killall restores upgrade-soak \
-	lives lives-bugs sim sim-watch sim-latency soak image manifest release test-docker test-install
+	lives lives-bugs sim sim-watch sim-latency soak steer image manifest release test-docker test-install
 
 ##@ Every day
 
@@ -122,6 +122,10 @@ sim-latency: ## how long ordering takes in clusters of all sizes
 soak: ## clusters of every kind for MINUTES; the table goes to bin/soak.md
 	@mkdir -p bin
 	$(GO) run ./cmd/simulate -seed $(SEED) -minutes $(MINUTES) -out bin/soak.md $(if $(KIND),-kind '$(KIND)')
+
+steer: ## a search for few judges and long elections among N members, for MINUTES; ARGS=-plant gives it a stop to find
+	$(GO) test -tags mutations ./internal/consensus/reference -run '^TestSteerLong$$' -count=1 -v -timeout 0 -cpu 1 \
+	  -members $(or $(N),4) -seed $(SEED) -minutes $(MINUTES) $(ARGS)
 
 ##@ Packages
 

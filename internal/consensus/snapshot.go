@@ -16,7 +16,7 @@ type Snapshot struct {
 	Round  uint64         // the latest decided round, in this graph or an earlier one; 0 if there is none
 	Judges []event.ID     // the judges of that round
 	Births []uint64       // for each of this graph's last Config.RoundsKept rounds: the lowest event.Event.BirthRound of its judges
-	Time   int64          // consensus time of the last transaction, ns since 1970
+	Time   int64          // chained time (see Ordered) of the last transaction, ns since 1970
 	Events []*event.Event // all events that are not ancient, parents before children
 }
 
