@@ -18,13 +18,41 @@ import (
 
 // The steering search looks for graphs that random ones do not reach. Each climb starts with all
 // members in step, changes the schedule at random, and keeps the changes that bring the votes
-// nearer to its aim. It knows no attack. A seed determines a whole climb.
+// nearer to its aim. It starts from no drawing. A seed determines a whole climb.
 
 var (
 	membersFlag = flag.Int("members", 0, "TestSteerLong: the size of the cluster")
 	minutesFlag = flag.Float64("minutes", 0, "TestSteerLong: how long to search; 0 runs only the climb of -seed")
 	plantFlag   = flag.Bool("plant", false, "TestSteerLong: plant QuorumOfJudges; needs -tags mutations")
 )
+
+// quickSeed is a seed whose climb soon leaves four members with two judges. After a change of the
+// search, the tests go on to later seeds, which takes longer.
+const quickSeed = 42
+
+// TestSteering shows that the search reaches its aims, and that all invariants hold there.
+func TestSteering(t *testing.T) {
+	s := newSearch(t, 4, false)
+	if err := s.climbUntil(fewJudges, func() bool { return s.fewest < s.quorum }); err != nil {
+		t.Error(err)
+	}
+	if testing.Short() {
+		return
+	}
+
+	s = newSearch(t, 7, false)
+	if err := s.climbUntil(longElection, func() bool { return s.longest >= longEnough }); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestSteeringFindsAStop shows that the search stops engines that need a supermajority of judges.
+func TestSteeringFindsAStop(t *testing.T) {
+	err := newSearch(t, 4, true).climbUntil(fewJudges, func() bool { return false })
+	if !errors.Is(err, consensus.ErrJudges) {
+		t.Errorf("got %v, want a stop", err)
+	}
+}
 
 // TestSteerLong is the search of `make steer`.
 func TestSteerLong(t *testing.T) {
@@ -58,6 +86,8 @@ const (
 	longElection
 	aims
 )
+
+func aimOf(seed uint64) aim { return aim(seed % uint64(aims)) }
 
 const (
 	patience   = 50_000 // a climb ends after so many graphs without a better score
@@ -118,7 +148,7 @@ type steering struct {
 
 func (s *search) newSteering(seed uint64) *steering {
 	rng := rand.New(rand.NewPCG(seed, 0x57ee))
-	st := &steering{search: s, rng: rng, aim: aim(seed % uint64(aims)), losers: 1}
+	st := &steering{search: s, rng: rng, aim: aimOf(seed), losers: 1}
 	st.config = consensus.Config{
 		Members: s.members, CoinPeriod: consensus.DefaultCoinPeriod, Mutation: s.mutation,
 		RoundsKept: []int{1, 2, consensus.DefaultRoundsKept}[rng.IntN(3)],
@@ -151,9 +181,22 @@ func (s *search) newSteering(seed uint64) *steering {
 func (s *search) climb(seed uint64) error {
 	s.climbs++
 	if err := s.newSteering(seed).run(); err != nil {
-		return fmt.Errorf("%w\nrepeat: make steer N=%d SEED=%d MINUTES=0", err, s.members, seed)
+		return fmt.Errorf("%w\nrepeat, with the same ARGS: make steer N=%d SEED=%d MINUTES=0", err, s.members, seed)
 	}
 	return nil
+}
+
+// climbUntil runs climbs with one aim until it is reached or an invariant is violated.
+func (s *search) climbUntil(a aim, reached func() bool) error {
+	for seed := uint64(quickSeed); s.climbs < 30; seed++ {
+		if aimOf(seed) != a {
+			continue
+		}
+		if err := s.climb(seed); err != nil || reached() {
+			return err
+		}
+	}
+	return fmt.Errorf("%d climbs do not reach their aim", s.climbs)
 }
 
 // niche holds the latest schedule that gave a pattern. Many patterns with a good score are dead
@@ -166,6 +209,7 @@ type niche struct {
 	promise float64 // the score, less a penalty that grows with the batches tried
 }
 
+// run varies the most promising niche until the aim is reached or the score stops growing.
 func (s *steering) run() error {
 	niches := []*niche{{}}
 	byPattern := map[pattern]*niche{}
