@@ -97,7 +97,8 @@ func TestAReaderThatMovesKeepsItsPacketIdentifiers(t *testing.T) {
 	withPast(t, 5, nil, func(k *kit, past []replica.Past) {
 		erase := func(i int) replica.Command { return history.Erasure(history.MessageID{Index: past[i].Index}) }
 		k.recallElsewhere(2, past, &replica.Ack{Connection: 1, Received: []uint64{0}}, endAt(3), erase(2), erase(3))
-		k.come("client", mqtt.V5).gets(present, "PUBREL #1", `PUBLISH t "2" q2 #2 dup`, "PUBREL #3", `PUBLISH t "5" q2 #5`)
+		k.come("client", mqtt.V5).gets(present,
+			"PUBREL #1", `PUBLISH t "2" q2 #2 dup`, "PUBREL #3", `PUBLISH t "5" q2 #5`)
 	})
 }
 

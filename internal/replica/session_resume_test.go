@@ -118,7 +118,9 @@ func TestOnlyOtherMembersCheckARecalledDelivery(t *testing.T) {
 
 	// The first delivery is recalled. The second is parked, so every node has seen its message.
 	past := []replica.Past{{Position: replica.Position{Index: 1}, Message: &message}}
-	r.apply(0, &replica.Recall{Connection: 1, Version: version, To: replica.Start{Index: 2}, Near: true, Messages: past})
+	r.apply(0, &replica.Recall{
+		Connection: 1, Version: version, To: replica.Start{Index: 2}, Near: true, Messages: past,
+	})
 	parked := r.apply(0, &replica.Publish{Connection: 1, Message: message}).Index
 	r.apply(0, &replica.Recall{Connection: 1, Version: version, To: replica.Start{Index: parked}})
 
