@@ -109,7 +109,7 @@ func newBridgeList() *cobra.Command {
 	cmd := newCommand("list", "List the bridges with the node that runs each, and how far behind it is")
 	asJSON := cmd.Flags().Bool("json", false, "show them as JSON")
 	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
-		var list admin.BridgeList
+		var list bridge.Overview
 		if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges", nil, &list); err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func newBridgeList() *cobra.Command {
 	})
 }
 
-func writeBridges(w io.Writer, list *admin.BridgeList) error {
+func writeBridges(w io.Writer, list *bridge.Overview) error {
 	t := newTable(w, "NAME\tKIND\tSTATE\tNODE\tPLACE\tLAG\tAGE\tDISK\tSENT\tRECEIVED\tREFUSED\tCHANGED BY")
 	for _, b := range list.Bridges {
 		owner, lag := "-", "-\t-"

@@ -9,28 +9,13 @@ import (
 	"github.com/foxmq/foxmq/internal/admin/tokens"
 	"github.com/foxmq/foxmq/internal/bridge"
 	"github.com/foxmq/foxmq/internal/bridge/spec"
-	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/replica"
-	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // BridgeConfig is the configuration of all bridges.
 type BridgeConfig struct {
 	TOML   string `json:"toml" jsonschema:"the text of bridges.toml"`
 	Remove bool   `json:"remove,omitzero" jsonschema:"allow removing the bridges that are missing from the text"`
-}
-
-// BridgeList is the answer to GET /v1/bridges.
-type BridgeList struct {
-	Bridges []Bridge     `json:"bridges"`
-	Silent  []rpc.Silent `json:"silent" jsonschema:"the members that did not answer"`
-}
-
-// Bridge is what the nodes know about a bridge, and who changed it.
-type Bridge struct {
-	bridge.Bridge
-	ChangedBy *int `json:"changed_by,omitzero" jsonschema:"the member that last changed its configuration; absent if unknown"`
-	SteeredBy *int `json:"steered_by,omitzero" jsonschema:"the member that last paused or resumed it; absent if unknown"`
 }
 
 type bridgeConfigBody struct {
@@ -59,21 +44,12 @@ func (s *Server) bridgeRoutes() []route {
 	}, s.refusedRoutes()...)...)
 }
 
-func (s *Server) listBridges(ctx context.Context, _ *none) (BridgeList, error) {
+func (s *Server) listBridges(ctx context.Context, _ *none) (bridge.Overview, error) {
 	list := s.cfg.Bridges.List(ctx)
 	if !seesPayloads(ctx) {
 		list = list.Redacted()
 	}
-
-	// A node that has stopped lists the bridges without their authors.
-	var states []replica.Bridge
-	_ = s.cfg.Host.Do(func(m *replica.Machine) { states = m.Bridges().All })
-
-	bridges := container.Map(list.Bridges, func(b bridge.Bridge) Bridge {
-		state := container.Find(states, func(state replica.Bridge) bool { return state.Name == b.Name })
-		return Bridge{b, state.Author.Member(), state.SteeredBy.Member()}
-	})
-	return BridgeList{bridges, list.Silent}, nil
+	return list, nil
 }
 
 func (s *Server) bridgeConfig(context.Context, *none) (BridgeConfig, error) {

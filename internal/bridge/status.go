@@ -120,6 +120,9 @@ type Bridge struct {
 	LastRefusal string  `json:"last_refusal,omitzero" jsonschema:"the topic of the newest refused message, and why it was refused"`
 	Skipped     []Loss  `json:"skipped" jsonschema:"the latest ranges of indexes that were not sent"`
 	Unfit       []Unfit `json:"unfit" jsonschema:"the nodes that cannot run the bridge"`
+
+	ChangedBy *int `json:"changed_by,omitzero" jsonschema:"the member that last changed its configuration; absent if unknown"`
+	SteeredBy *int `json:"steered_by,omitzero" jsonschema:"the member that last paused or resumed it; absent if unknown"`
 }
 
 // Loss is a range of indexes that a bridge has skipped.
@@ -151,6 +154,9 @@ func (b *Bridges) List(ctx context.Context) Overview {
 
 func (b *Bridges) combine(state *replica.Bridge, answers []rpc.Answer[[]Status]) Bridge {
 	v := Bridge{Name: state.Name, Place: state.Position, Bytes: b.backlog(state), Skipped: container.Map(state.Losses, lossOf), Unfit: []Unfit{}}
+	v.ChangedBy = state.Author.Member()
+	v.SteeredBy = state.SteeredBy.Member()
+
 	if p, err := spec.Of(&state.BridgeSpec); err == nil {
 		v.Kind, v.Limit = p.Kind, p.Limit.Bytes()
 	}

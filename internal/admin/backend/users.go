@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/foxmq/foxmq/internal/admin"
-	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/users"
 	"github.com/foxmq/foxmq/internal/users/replicated"
@@ -20,13 +20,15 @@ import (
 // clusterUsers gives the admin API access to the users of the cluster. It implements admin.Users.
 type clusterUsers struct {
 	store *replicated.Store
-	node  *node.Host
+	state inspect.State
 }
 
 func (c clusterUsers) List(after string) admin.UserList {
-	// A node that has stopped lists the users without their authors.
+	// A node that is still reading its disk, or has stopped, lists the users without their authors.
 	since := uint64(math.MaxUint64)
-	_ = c.node.Do(func(m *replica.Machine) { since = m.AuthorsSince() })
+	if c.state.Restored() {
+		_ = c.state.Do(func(m *replica.Machine) { since = m.AuthorsSince() })
+	}
 
 	page, more := c.store.List(after)
 	shown := container.Map(page, func(u replicated.Listed) admin.User {

@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/bridge"
 )
 
-func bridges(v *visit) (any, error) { return get[admin.BridgeList](v, "/v1/bridges") }
+func bridges(v *visit) (any, error) { return get[bridge.Overview](v, "/v1/bridges") }
 
 func refused(v *visit) (any, error) {
 	return get[bridge.Refusals](v, "/v1/bridges/refused", append(v.parameters("name", "cursor"), "limit", pageRows)...)
