@@ -10,7 +10,8 @@ import (
 // From level.CheckedEntries on, a Put can store only a user or an erasure. Other entries from
 // before that level stay in the state, but cannot change, and count towards no limit.
 const (
-	userSpace = "user/"
+	// UserSpace is the prefix of the keys of users.
+	UserSpace = "user/"
 
 	// ErasureSpace is the prefix of the keys of erasures.
 	ErasureSpace = "erased/"
@@ -19,7 +20,7 @@ const (
 	ErasureKey = ErasureSpace + "%d.%d"
 )
 
-func (e *KeyValue) isUser() bool { return strings.HasPrefix(e.Key, userSpace) }
+func (e *KeyValue) isUser() bool { return strings.HasPrefix(e.Key, UserSpace) }
 
 // isErasure reports whether the entry erases a message at an earlier index. It accepts only one key
 // for each message and only one value, so that limiting the number of erasures also limits their

@@ -26,7 +26,7 @@ import (
 )
 
 // Space is the prefix of the users' keys in the replicated state.
-const Space = "user/"
+const Space = replica.UserSpace
 
 // Config configures a Store.
 type Config struct {

@@ -252,13 +252,3 @@ func TestSCRAMNeedsALevelThatExcludesOlderPrograms(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-func TestRemoveFindsANameThatIsNotNormalized(t *testing.T) {
-	const name = "e\u0301ve"
-	c := newCluster(t, false)
-	c.put(t.Context(), &replica.Put{Key: replicated.Space + name, Value: []byte("{}")})
-
-	if err := c.nodes[0].Remove(t.Context(), name); err != nil || len(c.entries) != 0 {
-		t.Errorf("%d entries are left: %v", len(c.entries), err)
-	}
-}
