@@ -31,7 +31,7 @@ func (p *Progress) Percent() int { return int(min(100, 100*p.Done.Load()/p.Total
 // its way to the disk, before it can be checked, so its bounds are not far above the real sizes.
 const (
 	maxKey           = 1 << 20  // a real key has at most one name of 64 KiB
-	maxValue         = 24 << 20 // a real value has at most one replica.MaxCommand and a few names
+	maxValue         = 24 << 20 // real values: one replica.MaxCommand and a few names, or a bookmark of 12 MiB
 	maxRecords int64 = 16 << 30
 )
 
