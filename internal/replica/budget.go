@@ -29,7 +29,6 @@ type budgets struct {
 	members *memberSet
 	check   uint64        // index at which the open check began; 0 if none is open
 	latency time.Duration // how long ordering takes, by the answers to the last check
-	timed   balance       // work that comes due with time, such as delayed wills
 }
 
 // balance is an amount of outstanding work.
@@ -41,7 +40,8 @@ type balance struct {
 // memberBudget is a member's outstanding work, and its answer to the open check. It survives the
 // member's restarts.
 type memberBudget struct {
-	balance
+	balance         // of its transactions
+	timed   balance // of its sessions' timers, such as delayed wills
 	answer  CheckAnswer
 	latency time.Duration // of its answer
 }
@@ -111,10 +111,10 @@ func (m *Machine) BudgetCheck() *BudgetCheck {
 		return nil
 	}
 
-	check := &BudgetCheck{Index: m.budgets.check, Work: m.budgets.timed.checked}
+	check := &BudgetCheck{Index: m.budgets.check}
 	for _, member := range m.members.list.Members {
 		budget := &m.members.get(member.Number).budget
-		check.Work += budget.checked
+		check.Work += budget.checked + budget.timed.checked
 		check.Answers = append(check.Answers, budget.answer)
 	}
 	return check
@@ -133,15 +133,15 @@ func (m *Machine) bill(b *balance) {
 	}
 }
 
-// mayRunTimers reports whether the budget allows more of the work that has come due with time.
-func (m *Machine) mayRunTimers() bool {
-	return !m.hasBudgets() || m.budgets.timed.owed+m.meter.unbilled < m.budgets.limit()
+// mayRunTimers reports whether the budget allows more timers of the member's sessions.
+func (m *Machine) mayRunTimers(member int) bool {
+	return !m.hasBudgets() || m.members.nodes[member].budget.timed.owed < m.budgets.limit()
 }
 
 func (b *budgets) eachBalance(f func(*balance)) {
-	f(&b.timed)
 	for _, n := range b.members.nodes {
 		f(&n.budget.balance)
+		f(&n.budget.timed)
 	}
 }
 
@@ -183,7 +183,6 @@ func (c *CaughtUp) apply(m *Machine, res *Result) Outcome {
 
 	// Timers that waited for the budget go on at once, since no other transaction may follow.
 	m.runTimers(res)
-	m.bill(&m.budgets.timed)
 	return Applied
 }
 

@@ -38,10 +38,10 @@ func (*budgets) appendKey(dst []byte) []byte { return append(dst, recordBudgets)
 
 func (b *budgets) appendValue(dst []byte) []byte {
 	dst = appendNumbers(dst, b.check, uint64(b.latency))
-	dst = b.timed.append(dst)
 
 	for _, n := range b.members.nodes {
 		dst = n.budget.append(dst)
+		dst = n.budget.timed.append(dst)
 		dst = appendNumbers(dst, uint64(n.budget.answer), uint64(n.budget.latency))
 	}
 	return dst
@@ -57,10 +57,10 @@ func (l *loader) budgets() record {
 	b := &l.machine.budgets
 	b.check = l.AtMost(l.machine.index)
 	b.latency = l.latency()
-	b.timed = l.balance()
 
 	for _, n := range b.members.nodes {
 		n.budget.balance = l.balance()
+		n.budget.timed = l.balance()
 		n.budget.answer = l.checkAnswer()
 		n.budget.latency = l.latency()
 	}

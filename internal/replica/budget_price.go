@@ -26,14 +26,14 @@ const (
 	recordPrice      = 4 * time.Microsecond   // a session, subscription or the like that changes
 	bridgePrice      = 100 * time.Microsecond // a bridge whose configuration every node reads again
 
-	// A large record is hashed again after a change, but at most once between two votes, however often
-	// it changes. So each change counts only one byte in this many.
+	// A large record is hashed again after a change, but only at the next Flush, however often it
+	// changes until then. So each change counts only one byte in this many.
 	rehashDivisor = 32
 )
 
 // meter counts the work of the current transaction.
 type meter struct {
-	billed   time.Duration // already added to a balance
+	billed   time.Duration // already returned by take
 	unbilled time.Duration
 }
 

@@ -224,13 +224,94 @@ func TestManyWillsArePublishedInSlices(t *testing.T) {
 	}
 }
 
+// wills returns the clients whose messages the last transaction has published.
+func (p *priced) wills() (clients []string) {
+	for _, e := range p.res.Effects {
+		if e.Kind == replica.Deliver {
+			clients = append(clients, e.ClientID)
+		}
+	}
+	return clients
+}
+
+func TestOverdueTimersDoNotDelayThoseOfOtherMembers(t *testing.T) {
+	p := newPriced(t)
+	like := replica.Connect{Will: &replica.Message{Topic: "t"}, WillDelay: 5, Expiry: 10}
+	p.crowd(3, 1, like, nil)
+	p.Overload(3)
+	p.crowd(1, 1, like, func(c uint64) { p.must(1, &replica.End{Connection: c, PublishWill: true}) })
+
+	p.must(0, p.later(&replica.Tick{}))
+	if !slices.Equal(p.wills(), []string{"client2"}) {
+		t.Errorf("the wills of %v are published", p.wills())
+	}
+}
+
+func TestUnsettledSessionCountsTimeFromItsDisconnect(t *testing.T) {
+	for _, c := range []struct {
+		away    int64
+		wills   int
+		present bool
+	}{{4, 0, true}, {6, 1, true}, {11, 1, false}} {
+		p := newPriced(t)
+		p.crowd(3, 1, replica.Connect{Will: &replica.Message{Topic: "t"}, WillDelay: 5, Expiry: 10}, nil)
+		p.Overload(3)
+		p.reload()
+
+		p.now += c.away * second
+		p.must(1, &replica.Connect{Connection: 1, ClientID: "client1", Expiry: 10})
+		if present := p.res.Effects[len(p.res.Effects)-1].Session.Present; present != c.present || len(p.wills()) != c.wills {
+			t.Errorf("after %d s: session present %t, wills %v", c.away, present, p.wills())
+		}
+	}
+}
+
+func TestUnsettledSessionsAreLimited(t *testing.T) {
+	limits := replica.DefaultLimits
+	limits.Connections = 1
+	r := newReloaded(t, level.Highest, limits)
+	r.apply(3, &replica.Connect{Connection: 1, ClientID: "a"})
+	r.Overload(3)
+	r.twin.Overload(3)
+
+	for range 2 { // before and after a load
+		if res := r.apply(3, &replica.Connect{Connection: 2, ClientID: "b"}); res.Outcome != replica.Full {
+			t.Errorf("the outcome is %d", res.Outcome)
+		}
+	}
+}
+
+func TestClaimPassesOnOnlyAfterAnOverdueWill(t *testing.T) {
+	p := newPriced(t)
+	p.crowd(3, 1, replica.Connect{Will: &replica.Message{Topic: "t"}}, func(c uint64) {
+		p.must(3, subscription(c, "$foxmq/claim/x"))
+	})
+	p.must(0, subscription(1, "$foxmq/claim/x"))
+	p.Overload(3)
+	holdersAfterAWhile := func() uint64 {
+		for range 100 {
+			p.now += second / 10
+			p.must(0, &replica.Tick{})
+		}
+		return p.Counts().ClaimsGranted
+	}
+
+	if holdersAfterAWhile() != 1 {
+		t.Error("the name has passed on before the will")
+	}
+	p.answer(replica.GoOn, 0, 1, 2)
+	if len(p.wills()) != 1 || holdersAfterAWhile() != 2 {
+		t.Error("the will is not published, or the name stays vacant")
+	}
+}
+
 func TestRestoreClearsBudgetsAndKeepsWaitingWills(t *testing.T) {
 	p := newPriced(t)
 	p.crowd(3, 1, replica.Connect{Will: &replica.Message{Topic: "t"}}, nil)
 	p.exhaust(1)
 	p.Overload(3)
-	p.Resettle(4)
-	p.reload()
+	p.must(0, &replica.Tick{})
+	p.Resettle(3)
 
 	if _, _, due := p.Deadline(); !due || p.OverBudget(1) || p.BudgetCheck() != nil {
 		t.Errorf("a transaction is due: %t; the open check is %+v", due, p.BudgetCheck())

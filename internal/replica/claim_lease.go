@@ -108,7 +108,13 @@ func (all *claimTable) due() int64 {
 // expireClaims frees the names that have been vacant for long enough, by removing their lapsed tickets.
 func (m *Machine) expireClaims() {
 	for left := expireMost; left > 0 && m.claims.due() <= m.running.now; left-- {
-		m.removeTicket(m.claims.lapsed[0])
+		t := m.claims.lapsed[0]
+		if m.owesWill(t.owner.client) { // it must not overwrite what the next holder publishes
+			m.keepVacant(t, m.running.now+int64(ClaimProofPeriod))
+			continue
+		}
+
+		m.removeTicket(t)
 		m.counts.ClaimsLost++
 	}
 }

@@ -47,6 +47,7 @@ type timer struct {
 	session   *session
 	at        int64 // ns since 1970, in the state machine's time (without gaps)
 	ends      bool  // the timer ends the session; if false, it publishes the session's will
+	settles   bool  // it does neither, but calls Machine.settle; see settleLater
 	urgent    bool  // a client may be waiting for the effect
 	heapPlace       // in the schedule
 }
@@ -109,23 +110,41 @@ func (all *sessions) startTimer(t *timer) {
 // runTimers runs the timers that have expired by the state machine's time, in order, as far as
 // the budget allows (session_overdue.go).
 func (m *Machine) runTimers(res *Result) {
-	for len(m.sessions.urgentTimers)+len(m.sessions.otherTimers) > 0 {
-		next := due(m.sessions.urgentTimers, m.time)
-		if other := due(m.sessions.otherTimers, m.time); other.Before(next) {
+	m.meter.take() // earlier work of this transaction is not the timers'
+
+	for t := m.nextTimer(); t != nil; t = m.nextTimer() {
+		member := t.session.conn.Node
+		if !m.mayRunTimers(member) {
+			m.sessions.postpone(t)
+			continue
+		}
+
+		m.runTimer(t, res)
+		m.bill(&m.members.nodes[member].budget.timed)
+	}
+}
+
+// nextTimer returns the first timer that has expired and is not known to lack budget, or nil.
+func (m *Machine) nextTimer() *timer {
+	next := due(m.sessions.urgentTimers, m.time)
+	if other := due(m.sessions.otherTimers, m.time); other.Before(next) {
+		next = other
+	}
+
+	for member, timers := range m.sessions.overdue {
+		if other := due(*timers, m.time); other.Before(next) && m.mayRunTimers(member) {
 			next = other
 		}
-		if next == nil || !m.mayRunTimers() {
-			return
-		}
-		m.runTimer(next, res)
 	}
+	return next
 }
 
 func (m *Machine) runTimer(t *timer, res *Result) {
 	switch s := t.session; {
 	case s.unsettled():
+		since := t.at
 		t.stop()
-		m.afterDisconnect(s, true, res)
+		m.settle(s, since, res)
 	case t.ends:
 		if m.observer.SessionExpired != nil {
 			m.observer.SessionExpired(s.client)
@@ -143,7 +162,7 @@ func (m *Machine) runTimer(t *timer, res *Result) {
 func (m *Machine) Deadline() (at int64, node int, ok bool) {
 	if len(m.sessions.urgentTimers) > 0 {
 		first := m.sessions.urgentTimers[0]
-		at, node, ok = max(first.at, m.time), first.session.conn.Node, true
+		at, node, ok = first.at, first.session.conn.Node, true
 	}
 	if b := m.bans.first(); b != nil && (!ok || b.Until < at) {
 		at, node, ok = b.Until, b.Node, true

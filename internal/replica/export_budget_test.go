@@ -15,12 +15,12 @@ func (m *Machine) Overload(member int) {
 	for _, client := range slices.Sorted(maps.Keys(m.sessions.byClient)) {
 		if s := m.sessions.byClient[client]; s.connected && s.conn.Node == member {
 			m.endConnection(s, Ended, &res)
-			m.settleLater(s)
+			m.settleLater(s, m.time)
 		}
 	}
 	m.assignJobs(&res)
 	m.settleClaims(&res)
 
 	m.meter = meter{unbilled: m.budgets.limit()}
-	m.bill(&m.budgets.timed)
+	m.bill(&m.members.nodes[member].budget.timed)
 }

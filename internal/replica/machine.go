@@ -102,7 +102,7 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 
 	// The order of the following phases is part of the machine level.
 	m.runDue(res)
-	m.bill(&m.budgets.timed)
+	m.meter.take() // the submitter has not caused that work
 
 	m.runCommand(tx, res)
 	if len(m.work.due) > 0 {

@@ -193,6 +193,7 @@ func (m *Machine) Resettle(members int) {
 		m.changes.drop(m.members.nodes[i])
 	}
 	m.settleClaims(&res)
+	m.sessions.restartOverdue()
 	m.resetMembers(members)
 	for _, s := range m.sessions.byClient {
 		s.conn = Conn{Number: 1} // a placeholder: it has incarnation 0, which no node ever uses

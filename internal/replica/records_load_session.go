@@ -31,7 +31,7 @@ func (l *loader) session() record {
 	}
 	l.check(s.willInstructions == nil || s.willInstructions.suitWill(s.will), "will instructions without a will, or with foxmq-once")
 	l.check(s.queue.offered <= s.queue.next, "more deliveries were sent than queued")
-	unsettled := endAt == unsettledAt && l.machine.level >= level.Budgets
+	unsettled := willAt == unsettledMark && l.machine.level >= level.Budgets
 	l.check(s.persistent || s.expiry == 0 && (s.connected || unsettled), "local session without a connection")
 	l.check(l.sessions[s.createdAt] == nil && l.machine.sessions.byClient[s.client] == nil, "two sessions with the same index or client id")
 	if l.Err != nil {
@@ -45,7 +45,7 @@ func (l *loader) session() record {
 	case s.connected:
 		l.connect(s)
 	case unsettled:
-		l.machine.settleLater(s)
+		l.machine.settleLater(s, endAt)
 	default:
 		l.disconnect(s, willAt, endAt, flags&sessionUrgent != 0)
 	}

@@ -13,6 +13,7 @@ type sessions struct {
 
 	// The timers of disconnected sessions. A timer is urgent if a client may be waiting for its effect, such as a will.
 	urgentTimers, otherTimers schedule
+	overdue                   []*schedule // by member: expired timers that wait for the budget
 
 	subscriptionBytes int      // see Limits.SubscriptionBytes
 	pageBytes         int      // total size of the packet identifiers that wait for PUBREL; see session.pageCost
@@ -122,6 +123,10 @@ func (m *Machine) connect(c *Connect, res *Result) Outcome {
 
 // roomForConnection reports whether the limits allow the node a new connection that replaces the session old, which may be nil.
 func (m *Machine) roomForConnection(old *session, node int) bool {
+	if m.sessions.countOverdue(node) >= m.limits.Connections { // unsettled sessions have no other limit
+		return false
+	}
+
 	replaces := m.level >= level.Shares && old != nil && old.connected && old.conn.Node == node
 	return len(m.members.nodes[node].connections)-oneIf(replaces) < m.limits.Connections
 }

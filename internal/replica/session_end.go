@@ -44,7 +44,7 @@ func (m *Machine) endConnections(n *node, res *Result) {
 	limit := m.Price() + baseBudget
 	for _, s := range ended {
 		if m.hasBudgets() && m.Price() >= limit {
-			m.settleLater(s)
+			m.settleLater(s, m.time)
 		} else {
 			m.afterDisconnect(s, true, res)
 		}
@@ -71,13 +71,19 @@ func (m *Machine) detachConnection(s *session, kind Kind, res *Result) {
 	res.effect(kind, s)
 }
 
-// afterDisconnect starts the timers of a disconnected session, or ends it if its expiry is 0. The will is discarded unless publishWill is
-// true.
+// afterDisconnect settles a session whose connection has just ended. The will is discarded unless
+// publishWill is true.
 func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
-	m.changes.touch(s)
 	if !publishWill {
 		m.setWill(s, nil, nil)
 	}
+	m.settle(s, m.time, res)
+}
+
+// settle starts the timers of a session whose connection has ended at the given time, or ends the
+// session if its expiry is 0.
+func (m *Machine) settle(s *session, since int64, res *Result) {
+	m.changes.touch(s)
 	if s.expiry == 0 {
 		m.endSession(s, res)
 		return
@@ -88,13 +94,13 @@ func (m *Machine) afterDisconnect(s *session, publishWill bool, res *Result) {
 	case s.willDelay == 0:
 		m.publishWill(s, res)
 	default:
-		s.willAt = timer{session: s, at: after(m.time, min(s.willDelay, s.expiry)), urgent: true}
+		s.willAt = timer{session: s, at: after(since, min(s.willDelay, s.expiry)), urgent: true}
 		m.sessions.startTimer(&s.willAt)
 	}
 	if s.expiry == Never {
 		return
 	}
-	s.endAt = timer{session: s, at: after(m.time, s.expiry), ends: true, urgent: s.shares()}
+	s.endAt = timer{session: s, at: after(since, s.expiry), ends: true, urgent: s.shares()}
 	m.sessions.startTimer(&s.endAt)
 }
 

@@ -2,30 +2,78 @@ package replica
 
 import "github.com/foxmq/foxmq/internal/cluster/level"
 
-// The end of one session can be much work, since its will may have many subscribers. When very many
-// sessions end at once, some therefore have to wait for the budget (budget.go). Their timers are
-// overdue meanwhile. A client cannot resume such a session, and its will is published before
-// anything that the client does on its next connection.
+// The end of one session can be much work, since its will may have many subscribers. So the timers of
+// each member's sessions have a budget (budget.go), and beyond it they are overdue until a check ends.
+// Clients cannot tell from their own sessions: a CONNECT first runs its session's overdue timers.
 
-// unsettledAt is the time of session.endAt while afterDisconnect has yet to be called for the
-// session. It is before the time of any other timer.
-const unsettledAt = 1
+// unsettledMark stands in a session's record in place of the will's time if the session is unsettled.
+const unsettledMark = 1
 
-// settleLater leaves the call of afterDisconnect to runTimers.
-func (m *Machine) settleLater(s *session) {
-	s.endAt = timer{session: s, at: unsettledAt, ends: true, urgent: true}
+// settleLater leaves it to a timer to settle a session whose connection has ended at the given time.
+func (m *Machine) settleLater(s *session, since int64) {
+	s.endAt = timer{session: s, at: since, ends: true, urgent: true, settles: true}
 	m.sessions.startTimer(&s.endAt)
 	m.changes.touch(s)
 }
 
-func (s *session) unsettled() bool { return s.endAt.at == unsettledAt }
+// unsettled reports whether the session is disconnected, and Machine.settle has yet to be called.
+func (s *session) unsettled() bool { return s.endAt.settles }
+
+// storedWillAt returns the time of the will for the session's record.
+func (s *session) storedWillAt() uint64 {
+	if s.unsettled() {
+		return unsettledMark
+	}
+	return uint64(s.willAt.at)
+}
+
+// endsAt returns when a disconnected session ends, unless its expiry is Never.
+func (s *session) endsAt() int64 {
+	if s.unsettled() {
+		return after(s.endAt.at, s.expiry)
+	}
+	return s.endAt.at
+}
 
 // hasEnded reports whether a session is over, and only waits to be removed.
 func (m *Machine) hasEnded(s *session) bool {
-	if s.unsettled() {
-		return s.expiry == 0
+	return m.level >= level.Budgets && !s.connected && s.expiry != Never && s.endsAt() <= m.time
+}
+
+// owesWill reports whether the client has a will without delay that still waits to be published.
+func (m *Machine) owesWill(client string) bool {
+	s := m.sessions.byClient[client]
+	return s != nil && s.unsettled() && s.will != nil && min(s.willDelay, s.expiry) == 0
+}
+
+// postpone moves a due timer to the overdue timers of its session's member. That is not stored: after
+// a Load, the first transaction moves the same timers again.
+func (all *sessions) postpone(t *timer) {
+	member := t.session.conn.Node
+	for len(all.overdue) <= member {
+		all.overdue = append(all.overdue, &schedule{})
 	}
-	return m.hasBudgets() && s.endAt.overdue(m.time)
+
+	t.in.Remove(t.heapIndex)
+	t.in = all.overdue[member]
+	t.in.Push(t)
+}
+
+func (all *sessions) countOverdue(member int) int {
+	if member >= len(all.overdue) {
+		return 0
+	}
+	return len(*all.overdue[member])
+}
+
+// restartOverdue undoes postpone for all timers.
+func (all *sessions) restartOverdue() {
+	for _, timers := range all.overdue {
+		for _, t := range *timers {
+			all.startTimer(t)
+		}
+	}
+	all.overdue = nil
 }
 
 // runOverdueTimers runs the overdue timers of the client's session, if it has one.
@@ -35,11 +83,12 @@ func (m *Machine) runOverdueTimers(client string, res *Result) {
 		return
 	}
 
+	if s.unsettled() {
+		m.runTimer(&s.endAt, res)
+	}
 	for _, t := range [...]*timer{&s.willAt, &s.endAt} {
-		if t.overdue(m.time) {
+		if t.in != nil && t.at <= m.time {
 			m.runTimer(t, res)
 		}
 	}
 }
-
-func (t *timer) overdue(now int64) bool { return t.in != nil && t.at <= now }

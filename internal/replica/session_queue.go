@@ -69,8 +69,8 @@ func (m *Machine) reserve(s *session, count uint64) uint64 {
 	if q.implied == 0 && s.changeIndex == 0 { // checking here saves a call of touch for each delivery
 		m.changes.touch(s)
 	}
-	if s.will != nil {
-		m.meter.countRehash(s.will.size())
+	if q.implied == 0 {
+		m.meter.countRehash(s.cost())
 	}
 	return q.next - count
 }

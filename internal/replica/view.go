@@ -26,8 +26,8 @@ func (s *session) view() SessionView {
 		ClientID: s.client, Node: s.conn.Node, Connected: s.connected, Persistent: s.persistent, Expiry: s.expiry, Will: s.will,
 		Subscriptions: len(s.subscriptions) + len(s.workers()), Unfinished: s.queue.live,
 	}
-	if !s.connected && s.expiry != Never && !s.unsettled() {
-		v.Ends = s.endAt.at
+	if !s.connected && s.expiry != Never {
+		v.Ends = s.endsAt()
 	}
 	return v
 }

@@ -60,6 +60,7 @@ func (m *Machine) offerJob(l *lane, b *body) {
 
 	q := l.queue
 	m.changes.touch(q)
+	m.meter.countRehash(len(q.filter))
 	var over excess
 	if l == &q.live { // a dead letter replaces a job that was just removed, so the account's share is not checked again
 		over = m.exceedsJobs(q.account, b, 1, jobOverhead)
