@@ -76,21 +76,21 @@ func (d *decoder) past(end Start, most int) (messages []Past) {
 // would be holderMark with the unknown holder, which is never stored.
 var recalledMark = []byte{0, 0, 0, 0}
 
-func appendRecalledBy(dst []byte, by *node) []byte {
+func appendRecalledBy(dst []byte, by *recaller) []byte {
 	if by == nil {
 		return dst
 	}
-	return appendNumbers(append(dst, recalledMark...), uint64(by.member))
+	return appendNumbers(append(dst, recalledMark...), uint64(by.member), by.switches)
 }
 
 // recalledBy reads what appendRecalledBy wrote, and returns nil if it wrote nothing.
-func (l *loader) recalledBy() *node {
+func (l *loader) recalledBy() *recaller {
 	rest, marked := bytes.CutPrefix(l.Rest, recalledMark)
 	if !marked || l.machine.level < level.OwnRecalls {
 		return nil
 	}
 	l.Rest = rest
-	return l.machine.members.nodes[l.node()]
+	return &recaller{member: l.node(), switches: l.AtMost(l.machine.switches)}
 }
 
 func (b *bookmark) appendKey(dst []byte) []byte {

@@ -39,6 +39,16 @@ type Recall struct {
 
 func (r *Recall) connection() uint64 { return r.Connection }
 
+// recaller identifies the node that has submitted a Recall. The member's number is not enough, since
+// the node that replaces a faulty member gets the same one.
+type recaller struct {
+	member   int
+	switches uint64 // how often the members had changed
+}
+
+// recallerOf returns the node that a session is connected to.
+func (m *Machine) recallerOf(s *session) recaller { return recaller{s.conn.Node, m.switches} }
+
 // bookmark is a persistent session's position in the history.
 type bookmark struct {
 	recordState
@@ -145,9 +155,9 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 	m.changes.touch(b)
 	m.meter.countRehash(b.bytes + s.subscriptionBytes)
 
-	var by *node
+	var by *recaller
 	if m.level >= level.OwnRecalls {
-		by = m.members.nodes[res.Node]
+		by = new(m.recallerOf(s))
 	}
 	if !m.sendPast(b, r.Messages, by, res) {
 		return Applied
@@ -167,7 +177,7 @@ func (m *Machine) recall(s *session, r *Recall, res *Result) Outcome {
 
 // sendPast sends the messages that match the bookmark's subscriptions, and reports whether all of them fit into the queue.
 // The argument by becomes their body.recalledBy.
-func (m *Machine) sendPast(b *bookmark, messages []Past, by *node, res *Result) bool {
+func (m *Machine) sendPast(b *bookmark, messages []Past, by *recaller, res *Result) bool {
 	s := b.session
 	for i := range messages {
 		m.meter.count(len(b.reading)*messages[i].cost()/8, bytePrice)

@@ -87,7 +87,7 @@ type body struct {
 	claims   claims
 	sender   *account // the sender of a direct message, from level.Shares on; otherwise nil
 
-	recalledBy *node // the member whose Recall has supplied the message, from level.OwnRecalls on; otherwise nil
+	recalledBy *recaller // who has supplied the message, from level.OwnRecalls on; otherwise nil
 }
 
 func (m *Machine) newBody(msg *Message, time int64, position Position) *body {

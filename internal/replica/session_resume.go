@@ -25,7 +25,7 @@ func (m *Machine) resume(s *session, present bool) *Session {
 		Paused:    s.pauses(),
 	}
 	if m.level < level.ShortResumes {
-		resumed.Unfinished = s.window(0, s.queue.next, s.queue.live).Deliveries
+		resumed.Unfinished = m.window(s, 0, s.queue.next, s.queue.live).Deliveries
 		resumed.Unreleased = s.unreleasedIDs()
 	}
 	return resumed
@@ -74,10 +74,10 @@ func (m *Machine) Window(conn Conn, first, end uint64, count int) (Window, bool)
 	if s == nil || s.conn != conn {
 		return Window{}, false
 	}
-	return s.window(first, end, count), true
+	return m.window(s, first, end, count), true
 }
 
-func (s *session) window(first, end uint64, count int) Window {
+func (m *Machine) window(s *session, first, end uint64, count int) Window {
 	q := &s.queue
 	count = min(count, q.live)
 	w := Window{Deliveries: make([]Unfinished, 0, count), Next: end}
@@ -92,7 +92,7 @@ func (s *session) window(first, end uint64, count int) Window {
 		d := &deliveries[len(w.Deliveries)]
 		*d = *p.delivery(number)
 		u := Unfinished{Delivery: d, Received: p.received}
-		if by := p.body.recalledBy; by != nil && by.member != s.conn.Node && !p.received {
+		if by := p.body.recalledBy; by != nil && *by != m.recallerOf(s) && !p.received {
 			u.Unchecked, u.RecalledBy = true, by.member
 		}
 		w.Deliveries = append(w.Deliveries, u)

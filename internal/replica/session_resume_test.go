@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -145,5 +146,42 @@ func TestOnlyOtherMembersCheckARecalledDelivery(t *testing.T) {
 	conn := r.apply(3, connect).Effects[0].Conn
 	if w, _ := r.Window(conn, 0, 2, 2); w.Deliveries[0].Unchecked {
 		t.Error("a new cluster remembers a member of the old one")
+	}
+}
+
+func TestReplacementChecksWhatItsPredecessorRecalled(t *testing.T) {
+	p := newPriced(t)
+	resume := func(connection uint64) (unchecked bool) {
+		p.must(3, &replica.Connect{Connection: connection, ClientID: "reader", Expiry: 60})
+		w, _ := p.Window(replica.Conn{Node: 3, Incarnation: 1, Number: connection}, 0, 1, 1)
+		return len(w.Deliveries) == 1 && w.Deliveries[0].Unchecked
+	}
+
+	resume(1)
+	cmd := subscription(1, "t")
+	cmd.From = &replica.Start{}
+	p.must(3, cmd)
+	past := []replica.Past{{Position: replica.Position{Index: 1}, ClientID: "own", Message: &replica.Message{Topic: "t", QoS: 1}}}
+	p.must(3, &replica.Recall{Connection: 1, Version: p.Index(), To: replica.Start{Index: 2}, Messages: past})
+	if resume(2) {
+		t.Error("a node checks what it has read itself")
+	}
+
+	larger, _ := p.nextList(1)
+	keys := larger.Keys()
+	next, err := membership.Founding(keys[:4]).Next(nil, []membership.Member{{Number: 3, Key: keys[4]}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for member := range 3 {
+		p.must(member, &replica.Approve{List: next, Until: 2 * p.now})
+	}
+	p.SetMembers(p.Poll().Decided)
+	p.must(0, &replica.Tick{})
+	p.reload()
+
+	p.headers[3].Number = 0
+	if !resume(1) {
+		t.Error("the new member trusts the old one's message")
 	}
 }
