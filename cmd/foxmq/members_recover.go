@@ -76,7 +76,7 @@ func salvage(cmd *cobra.Command, id *identity.Identity, h node.History) (_ *node
 		Self: -1, Keys: id.Founding.Keys(), Key: id.Key, Domain: id.Founding.Domain(), Disk: disk, History: h,
 	})
 	if err == nil {
-		at := time.Unix(0, s.Time).UTC().Format(time.RFC3339)
+		at := time.Unix(0, s.Machine.Time()).UTC().Format(time.RFC3339)
 		fmt.Fprintf(cmd.OutOrStdout(), "this node has index %d, ordered at %s by list %d\n", s.Position.Chain.Index, at, s.List.Number)
 	}
 	return s, err

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 )
@@ -63,4 +64,27 @@ func (p *puppet) deliver(m *event.Message) {
 	if err := p.members[0].node.Message(3, m); err != nil {
 		p.t.Fatal(err)
 	}
+}
+
+// A member sends a chain of large events to a node that cannot decide rounds, so that none gets old.
+func TestLargeEventsOfOneMemberAreAcceptedSlowly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPuppet(t)
+		p.kill(1)
+		p.kill(2)
+
+		next := event.Event{Seq: 1, BirthRound: 1, Payload: event.AppendTransaction(nil, nil, make([]byte, 4<<20))}
+		for began := time.Now(); time.Since(began) < 3*time.Second && next.Seq < 30; next.Seq++ {
+			e := p.event(next)
+			if err := p.members[0].node.Message(3, &event.Message{Events: []*event.Event{e}}); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			next.Parents = []event.Parent{e.AsParent()}
+		}
+
+		if held := p.members[0].node.Status().Unordered >> 20; held != 48+2*4 {
+			t.Errorf("the node holds %d MiB, want its limit and two more events", held)
+		}
+	})
 }

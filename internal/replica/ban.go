@@ -159,6 +159,8 @@ func (s *bans) first() *ban {
 }
 
 func (c *Ban) apply(m *Machine, res *Result) Outcome {
+	m.countRecheck()
+
 	if m.bans.byTarget[c.Target] == nil && len(m.bans.byTarget) >= m.limits.Bans {
 		m.counts.BansRefused++
 		return Full

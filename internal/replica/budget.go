@@ -18,6 +18,9 @@ const (
 	// checkAt is the outstanding work of one member at which a check begins. It is a small part of
 	// the budget, so that a busy member can go on while the answers are being ordered.
 	checkAt = baseBudget / 4
+	// timerBudget is the budget for the timers of one member's sessions. It is smaller, because all
+	// their effects belong to one transaction, and so are in memory together.
+	timerBudget = baseBudget / 2
 	// MaxLatency is the highest CaughtUp.Latency.
 	MaxLatency = 500 * time.Millisecond
 )
@@ -135,7 +138,7 @@ func (m *Machine) bill(b *balance) {
 
 // mayRunTimers reports whether the budget allows more timers of the member's sessions.
 func (m *Machine) mayRunTimers(member int) bool {
-	return !m.hasBudgets() || m.members.nodes[member].budget.timed.owed < m.budgets.limit()
+	return !m.hasBudgets() || m.members.nodes[member].budget.timed.owed < timerBudget
 }
 
 func (b *budgets) eachBalance(f func(*balance)) {

@@ -24,6 +24,7 @@ const (
 	effectPrice      = 700 * time.Nanosecond  // a delivery that is passed to the broker, or reported as dropped
 	jobPrice         = 500 * time.Nanosecond  // a job that is added, moved or removed
 	recordPrice      = 4 * time.Microsecond   // a session, subscription or the like that changes
+	logPrice         = 10 * time.Microsecond  // a change that every node logs
 	bridgePrice      = 100 * time.Microsecond // a bridge whose configuration every node reads again
 
 	// A large record is hashed again after a change, but only at the next Flush, however often it
@@ -53,7 +54,10 @@ func (t *meter) countDecoding(command []byte) {
 		t.count(len(command), bytePrice)
 	case kindRise, kindApprove, kindConfirm:
 		t.count(len(command), keyBytePrice)
-	case kindPut, kindBan, kindUnban, kindSetQuota, kindSetQueue:
+	case kindBan, kindUnban:
+		t.count(len(command), parsePrice)
+		t.count(1, logPrice)
+	case kindPut, kindSetQuota, kindSetQueue:
 		t.count(len(command), parsePrice)
 		t.count(1, recordPrice)
 	default:
@@ -90,6 +94,9 @@ func (m *Machine) countConnection(s *session) {
 	m.meter.count(len(s.subscriptions)+len(s.workers())+len(s.queue.movable), recipientPrice)
 	m.meter.count(s.subscriptionBytes/levelOverhead, stepPrice)
 }
+
+// countRecheck counts a ban or a change of users, after which the nodes check all their clients.
+func (m *Machine) countRecheck() { m.meter.count(m.counts.Connections, recipientPrice/2) }
 
 // countFilter counts a subscription or queue that is added or removed.
 func (t *meter) countFilter(filter string) {

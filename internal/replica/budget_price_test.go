@@ -200,19 +200,11 @@ var constantCommands = map[string]costlyCommand{
 		p.must(0, subscription(1, "#"))
 		return &replica.Replay{Connection: 1, Index: p.Index()}
 	},
-	"Ban beside clients": func(p *priced, n int) replica.Command {
-		p.subscribers(n, "t")
-		return &replica.Ban{Target: replica.BanTarget{Kind: replica.BanUser, Value: "crowd"}}
-	},
 	"Unban among many": func(p *priced, n int) replica.Command {
 		for _, user := range series(n, "%d") {
 			p.must(0, &replica.Ban{Target: replica.BanTarget{Kind: replica.BanUser, Value: user}})
 		}
 		return &replica.Unban{Target: replica.BanTarget{Kind: replica.BanUser, Value: "0"}}
-	},
-	"Put beside clients": func(p *priced, n int) replica.Command {
-		p.subscribers(n, "t")
-		return &replica.Put{Key: "user/crowd", Value: []byte("{}"), If: replica.Always}
 	},
 	"SetQuota beside clients": func(p *priced, n int) replica.Command {
 		p.subscribers(n, "t")
@@ -380,6 +372,14 @@ var linearCommands = map[string]costlyCommand{
 	"RemoveQueue with jobs": func(p *priced, n int) replica.Command {
 		p.backlog(n, "$queue/q/t")
 		return &replica.RemoveQueue{Name: "q"}
+	},
+	"Ban beside clients": func(p *priced, n int) replica.Command {
+		p.subscribers(4*n, "t")
+		return &replica.Ban{Target: replica.BanTarget{Kind: replica.BanUser, Value: "crowd"}}
+	},
+	"Put beside clients": func(p *priced, n int) replica.Command {
+		p.subscribers(4*n, "t")
+		return &replica.Put{Key: "user/crowd", Value: []byte("{}"), If: replica.Always}
 	},
 	"SetBridges": func(_ *priced, n int) replica.Command {
 		cmd := &replica.SetBridges{}

@@ -182,7 +182,7 @@ func TestManyWillsArePublishedInSlices(t *testing.T) {
 
 			published := map[string]bool{}
 			observe := func() {
-				if p.Price() > 2*replica.BaseBudget {
+				if p.Price() > replica.BaseBudget {
 					t.Fatalf("one transaction counts %v", p.Price())
 				}
 				for _, e := range p.res.Effects {

@@ -157,6 +157,8 @@ func (s *keyValues) resettle() {
 }
 
 func (c *Put) apply(m *Machine, res *Result) Outcome {
+	m.countRecheck()
+
 	e := &KeyValue{Key: c.Key, Value: c.Value, Node: res.Node, Index: m.index}
 	permanent := m.level >= level.CheckedEntries && !e.isUser()
 	old := m.keyValues.byKey[c.Key]

@@ -41,7 +41,7 @@ func (m *Machine) endConnections(n *node, res *Result) {
 		g.online = shrunk(slices.DeleteFunc(g.online, func(h *storedSubscription) bool { return !h.session.connected }))
 	}
 
-	limit := m.Price() + baseBudget
+	limit := m.Price() + timerBudget
 	for _, s := range ended {
 		if m.hasBudgets() && m.Price() >= limit {
 			m.settleLater(s, m.time)

@@ -231,6 +231,7 @@ func (m *Machine) reassignShared(s *session, res *Result) {
 	m.groups.reassigning = s.account
 	defer func() { m.groups.reassigning = nil }()
 	q := &s.queue
+	m.meter.count(len(q.blocks)-q.emptied, stepPrice)
 	limit := m.Price() + longestReassign
 	refused := map[string]int{} // for each group, the size of the smallest message that no member could take
 	for _, p := range q.fromGroups() {
