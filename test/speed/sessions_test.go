@@ -3,6 +3,7 @@ package speed
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -31,6 +32,10 @@ var (
 	cores       = figure{"cores a node", scaled(1, "%.3f")}
 	perDelivery = figure{"a delivery", scaled(1, "%.0f B")}
 	restart     = figure{"restart", seconds}
+
+	oneBroadcast   = figure{"median", seconds}
+	meanBroadcast  = figure{"mean", seconds}
+	burstBroadcast = figure{"in a burst", seconds}
 )
 
 var sessionTrials = []trial{
@@ -89,7 +94,7 @@ const sleepers = 1000
 
 func sleeping(t *testing.T, b broker) (s sample) {
 	pub := b.risenPublisher(t)
-	b.putToSleep(t)
+	b.putToSleep(t, sleepers)
 	ctx, cancel := context.WithTimeout(t.Context(), 5**duration)
 	defer cancel()
 	start, before := time.Now(), bench.CPUTime(b.PIDs...)
@@ -98,10 +103,35 @@ func sleeping(t *testing.T, b broker) (s sample) {
 	return s
 }
 
+// broadcast publishes to very many sleeping sessions, first one message at a time, and then a burst.
+func broadcast(t *testing.T, b broker) (s sample) {
+	const sessions, messages = 100_000, 25
+	pub := b.risenPublisher(t)
+	b.putToSleep(t, sessions)
+	time.Sleep(3 * time.Second) // for the checkpoint
+
+	var took []time.Duration
+	start := time.Now()
+	for range messages {
+		sent := time.Now()
+		kit.Publish(t, pub, "news", "", 1, false)
+		took = append(took, time.Since(sent))
+	}
+	slices.Sort(took)
+	s.add(oneBroadcast, took[messages/2].Seconds())
+	s.add(meanBroadcast, time.Since(start).Seconds()/messages)
+
+	time.Sleep(3 * time.Second)
+	start = time.Now()
+	fill(t, pub, messages, false)
+	s.add(burstBroadcast, time.Since(start).Seconds()/messages)
+	return s
+}
+
 func waiting(t *testing.T, b broker) (s sample) {
 	const deliveries = 10_000_000
 	pub := b.risenPublisher(t)
-	b.putToSleep(t)
+	b.putToSleep(t, sleepers)
 	fill(t, pub, deliveries/sleepers, false)
 	ctx, cancel := context.WithTimeout(t.Context(), *duration)
 	defer cancel()
@@ -132,12 +162,12 @@ func (b *broker) lasting(t *testing.T, id string, on func(*mqtt.Publish)) *clien
 }
 
 // putToSleep leaves sessions behind that subscribe to everything.
-func (b *broker) putToSleep(t *testing.T) {
-	const together = 50
+func (b *broker) putToSleep(t *testing.T, sessions int) {
+	const together = 200
 	var group sync.WaitGroup
 	for first := range together {
 		group.Go(func() {
-			for i := first; i < sleepers; i += together {
+			for i := first; i < sessions; i += together {
 				c := b.lasting(t, fmt.Sprint("sleeper", i), nil)
 				kit.Subscribe(t, c, "#", 1)
 				c.Disconnect()

@@ -32,5 +32,10 @@ func TestVersions(t *testing.T) {
 			return sampleOf(w, r)
 		}})
 	}
+	trials = append(trials, trial{name: "broadcast", run: broadcast, rows: []row{
+		{"a message to 100,000 sleeping sessions: median", oneBroadcast, against(atMost)},
+		{"… mean", meanBroadcast, nil},
+		{"… in a burst of 25", burstBroadcast, nil},
+	}})
 	report(fmt.Sprintf("medians of %d × %v", *rounds, *duration), compare(t, trials, targets))
 }
