@@ -115,10 +115,9 @@ func (m *Machine) BudgetCheck() *BudgetCheck {
 	}
 
 	check := &BudgetCheck{Index: m.budgets.check}
+	m.budgets.eachBalance(func(b *balance) { check.Work += b.checked }) // former members' timers too
 	for _, member := range m.members.list.Members {
-		budget := &m.members.get(member.Number).budget
-		check.Work += budget.checked + budget.timed.checked
-		check.Answers = append(check.Answers, budget.answer)
+		check.Answers = append(check.Answers, m.members.get(member.Number).budget.answer)
 	}
 	return check
 }

@@ -311,11 +311,12 @@ func TestRestoreClearsBudgetsAndKeepsWaitingWills(t *testing.T) {
 	p.exhaust(1)
 	p.Overload(3)
 	p.must(0, &replica.Tick{})
-	p.Resettle(3)
+	p.Resettle(4)
 
 	if _, _, due := p.Deadline(); !due || p.OverBudget(1) || p.BudgetCheck() != nil {
 		t.Errorf("a transaction is due: %t; the open check is %+v", due, p.BudgetCheck())
 	}
+	p.reload()
 	p.must(2, &replica.Tick{})
 	if len(p.res.Effects) != 1 || p.res.Effects[0].Kind != replica.Deliver {
 		t.Errorf("the first transaction has the effects %+v, want the will", p.res.Effects)

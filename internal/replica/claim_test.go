@@ -129,7 +129,7 @@ func (w *claimModel) check(name string, res *replica.Result) {
 // Connections come and end in every way, while time passes in small steps. The twin checks the records and the accounts.
 func TestClaimsFollowTheirModel(t *testing.T) {
 	for seed := range uint64(6) {
-		w := &claimModel{reloaded: newReloaded(t, level.Highest, replica.DefaultLimits), lines: map[string][]*place{}}
+		w := &claimModel{reloaded: newReloaded(t, []int{level.Shares, level.Highest}[seed%2], replica.DefaultLimits), lines: map[string][]*place{}}
 		w.every = 7
 		r := rand.New(rand.NewPCG(seed, 1))
 		conns := make([]replica.Conn, 6)

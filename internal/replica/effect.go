@@ -114,8 +114,9 @@ type Session struct {
 type Unfinished struct {
 	*Delivery
 	Received bool // PUBREC was received, so PUBREL has to be sent instead of PUBLISH
-	// Unchecked says that another member, RecalledBy, has supplied the message in a Recall. The
-	// client's node must find the same message in its own history before it sends it.
+	// Unchecked says that the member RecalledBy has supplied the message in a Recall, and is another
+	// member or may have been replaced since. The client's node must find the same message in its own
+	// history before it sends it.
 	Unchecked  bool
 	RecalledBy int
 }
