@@ -92,6 +92,7 @@ func aimOf(seed uint64) aim { return aim(seed % uint64(aims)) }
 const (
 	patience   = 50_000 // a climb ends after so many graphs without a better score
 	longEnough = 16     // or with an election of this length, since chosen coins can prolong it for ever
+	mostNiches = 4000   // bounds the memory of a climb
 	batch      = 25     // so many variations of a niche are tried in a row
 	checkEvery = 500    // one of so many graphs gets the slow checks
 	neighbours = 10     // so many variations of a graph that reaches the aim get them too
@@ -204,7 +205,7 @@ func (s *search) climbUntil(a aim, reached func() bool) error {
 type niche struct {
 	rows    schedule
 	focus   span
-	score   int
+	pattern pattern
 	batches int
 	promise float64 // the score, less a penalty that grows with the batches tried
 }
@@ -220,7 +221,7 @@ func (s *steering) run() error {
 		if tried%batch == 0 {
 			from = slices.MaxFunc(niches, func(a, b *niche) int { return cmp.Compare(a.promise, b.promise) })
 			from.batches++
-			from.promise = float64(from.score) - math.Log2(float64(1+from.batches))/2
+			from.promise = float64(from.pattern.score) - math.Log2(float64(1+from.batches))/2
 		}
 
 		rows := s.vary(from.rows, from.focus)
@@ -249,7 +250,7 @@ func (s *steering) run() error {
 		}
 		n := byPattern[p]
 		if n == nil {
-			n = &niche{score: p.score, promise: float64(p.score), focus: focus}
+			n = &niche{pattern: p, promise: float64(p.score), focus: focus}
 			byPattern[p] = n
 			niches = append(niches, n)
 		}
@@ -257,6 +258,14 @@ func (s *steering) run() error {
 		if focus.last <= n.focus.last || s.rng.IntN(8) == 0 {
 			n.rows = rows[:min(len(rows), t.row())]
 			n.focus = focus
+		}
+
+		if len(niches) == mostNiches {
+			slices.SortStableFunc(niches, func(a, b *niche) int { return b.pattern.score - a.pattern.score })
+			for _, worse := range niches[mostNiches/2:] {
+				delete(byPattern, worse.pattern)
+			}
+			niches = slices.Delete(niches, mostNiches/2, mostNiches)
 		}
 	}
 	return nil
