@@ -300,6 +300,9 @@ func TestPenaltyGrowsAndIsForgotten(t *testing.T) {
 		} {
 			nodes[0].awaitConnected(t, 1)
 			time.Sleep(step.behaves)
+			for len(nodes[0].calls) > 0 { // if both have dialled, one connection has replaced the other
+				<-nodes[0].calls
+			}
 			nodes[1].babble(t, 0, frameOf([]byte{0xff}))
 			nodes[0].awaitDisconnected(t, 1)
 			if away := nodes[0].peers()[1].blockedFor(); away > step.penalty || away < step.penalty-time.Second {
