@@ -266,6 +266,19 @@ func TestUnsettledSessionCountsTimeFromItsDisconnect(t *testing.T) {
 	}
 }
 
+// Between the end of its connection and the start of its timers, a session must not look expired.
+func TestDirectWillReachesASessionThatLosesItsConnectionToo(t *testing.T) {
+	p := newPriced(t)
+	p.crowd(3, 1, replica.Connect{Will: &replica.Message{Topic: "$to/client2", Direct: true, QoS: 1}}, nil)
+	p.crowd(3, 1, replica.Connect{Expiry: 60}, nil)
+
+	p.headers[3] = replica.Header{Incarnation: 2}
+	p.must(3, &replica.Tick{})
+	if v, _ := p.ViewSession("client2"); v.Unfinished != 1 {
+		t.Errorf("%d messages wait, and %+v are dropped", v.Unfinished, p.res.Drops)
+	}
+}
+
 func TestUnsettledSessionsAreLimited(t *testing.T) {
 	limits := replica.DefaultLimits
 	limits.Connections = 1

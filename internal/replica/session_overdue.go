@@ -35,9 +35,11 @@ func (s *session) endsAt() int64 {
 	return s.endAt.at
 }
 
-// hasEnded reports whether a session is over, and only waits to be removed.
+// hasEnded reports whether a session is over, and only waits for the budget to be removed.
 func (m *Machine) hasEnded(s *session) bool {
-	return m.level >= level.Budgets && !s.connected && s.expiry != Never && s.endsAt() <= m.time
+	// While a transaction ends its connection, a session is disconnected but has no timer yet.
+	expires := s.endAt.in != nil && s.expiry != Never
+	return expires && s.endsAt() <= m.time && (s.unsettled() || !m.mayRunTimers(s.conn.Node))
 }
 
 // owesWill reports whether the client has a will without delay that still waits to be published.
