@@ -108,34 +108,35 @@ func newBridgeSkip() *cobra.Command {
 func newBridgeList() *cobra.Command {
 	cmd := newCommand("list", "List the bridges with the node that runs each, and how far behind it is")
 	asJSON := cmd.Flags().Bool("json", false, "show them as JSON")
-	return newAdminCommand(cmd, func(cmd *cobra.Command, node *adminClient, _ []string) error {
+	return newAdminCommand(withAuthors(cmd), func(cmd *cobra.Command, node *adminClient, _ []string) error {
 		var list bridge.Overview
 		if err := node.call(cmd.Context(), http.MethodGet, "/v1/bridges", nil, &list); err != nil {
 			return err
 		}
 		if !*asJSON {
-			return writeBridges(cmd.OutOrStdout(), &list)
+			return writeBridges(cmd, &list)
 		}
 		return writeIndented(cmd.OutOrStdout(), list)
 	})
 }
 
-func writeBridges(w io.Writer, list *bridge.Overview) error {
-	t := newTable(w, "NAME\tKIND\tSTATE\tNODE\tPLACE\tLAG\tAGE\tDISK\tSENT\tRECEIVED\tREFUSED\tCHANGED BY")
+func writeBridges(cmd *cobra.Command, list *bridge.Overview) error {
+	t := newTable(cmd.OutOrStdout(),
+		"NAME\tKIND\tSTATE\tNODE\tPLACE\tLAG\tAGE\tDISK\tSENT\tRECEIVED\tREFUSED"+authorCell(cmd, "CHANGED BY"))
 	for _, b := range list.Bridges {
 		owner, lag := "-", "-\t-"
 		if b.Owner != nil {
 			owner, lag = strconv.Itoa(*b.Owner), fmt.Sprintf("%d\t%.1fs", b.LagMessages, b.LagSeconds)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%d/%d MiB\t%d\t%d\t%d\t%s\n",
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%d\t%s\t%d/%d MiB\t%d\t%d\t%d%s\n",
 			b.Name, b.Kind, b.State, owner, b.Place, lag, b.Bytes>>20, b.Limit>>20, b.Sent, b.Received, b.Refused,
-			formatAuthor(b.ChangedBy))
+			authorCell(cmd, formatAuthor(b.ChangedBy)))
 	}
 	for _, b := range list.Bridges {
 		if b.Problem != "" {
 			fmt.Fprintf(t, "%s: %s\n", b.Name, b.Problem)
 		}
-		if b.SteeredBy != nil && b.State == "paused" {
+		if showsAuthors(cmd) && b.SteeredBy != nil && b.State == "paused" {
 			fmt.Fprintf(t, "%s: paused by node %d\n", b.Name, *b.SteeredBy)
 		}
 		if b.LastRefusal != "" {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"text/tabwriter"
 	"time"
+
+	"github.com/spf13/cobra"
 )
 
 // newTable starts a table whose cells are separated by tabs. The caller flushes it.
@@ -39,6 +41,26 @@ func escapeControls(text string) string {
 }
 
 func formatDelay(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }
+
+// withAuthors adds the flag --authors to a command that prints a table. The column is optional,
+// because scripts may read the table.
+func withAuthors(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().Bool("authors", false, "add a column with the member of the cluster that last changed each")
+	return cmd
+}
+
+func showsAuthors(cmd *cobra.Command) bool {
+	shows, _ := cmd.Flags().GetBool("authors") // withAuthors has defined it
+	return shows
+}
+
+// authorCell returns the text as the last cell of a row, or nothing without --authors.
+func authorCell(cmd *cobra.Command, text string) string {
+	if !showsAuthors(cmd) {
+		return ""
+	}
+	return "\t" + text
+}
 
 // formatAuthor formats the number of the member that last changed something, or "-" if unknown.
 func formatAuthor(member *int) string {

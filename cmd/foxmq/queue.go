@@ -20,7 +20,7 @@ func newQueue() *cobra.Command {
 }
 
 func newQueueList() *cobra.Command {
-	return newListCommand(newCommand("list", "List the queues with their members and messages"),
+	return newListCommand(withAuthors(newCommand("list", "List the queues with their members and messages")),
 		"/v1/queues", "show them as JSON, with all settings", writeQueues)
 }
 
@@ -34,7 +34,8 @@ func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
 		return ""
 	}
 	t := newTable(cmd.OutOrStdout(),
-		"NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES"+policyCell("AT LIMIT")+"\tCHANGED BY")
+		"NAME\tFILTER\tMEMBERS\tWAITING\tIN FLIGHT\tLIMIT\tDEAD\tDROPPED\tEXPIRES"+
+			policyCell("AT LIMIT")+authorCell(cmd, "CHANGED BY"))
 	for _, q := range list.Queues {
 		expires := "-"
 		if !q.ExpiresAt.IsZero() {
@@ -43,9 +44,9 @@ func writeQueues(cmd *cobra.Command, list *admin.QueueList) error {
 		if q.Refusing {
 			q.AtLimit = "refusing now"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s%s\t%s\n", printable(q.Name), printable(q.Filter),
+		fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s%s%s\n", printable(q.Name), printable(q.Filter),
 			q.Members, q.Waiting, q.InFlight, q.MaxMessages, q.Dead, q.Dropped, expires, policyCell(printable(q.AtLimit)),
-			formatAuthor(q.ChangedBy))
+			authorCell(cmd, formatAuthor(q.ChangedBy)))
 	}
 	return t.Flush()
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -18,7 +17,8 @@ func newQuota() *cobra.Command {
 }
 
 func newQuotaList() *cobra.Command {
-	return newListCommand(newCommand("list [USER]", "List users' resource use and quotas, largest users first"),
+	cmd := newCommand("list [USER]", "List users' resource use and quotas, largest users first")
+	return newListCommand(withAuthors(cmd),
 		"/v1/quotas?user=", "show them as JSON", func(cmd *cobra.Command, list *admin.AccountList) error {
 			if !list.Enforced {
 				cmd.PrintErrln("Shares and quotas do not apply yet; see `foxmq level`.")
@@ -26,13 +26,13 @@ func newQuotaList() *cobra.Command {
 			if more := list.Count - len(list.Accounts); more > 0 {
 				cmd.PrintErrf("%d smaller users are left out; name one to see it.\n", more)
 			}
-			return writeAccounts(cmd.OutOrStdout(), list)
+			return writeAccounts(cmd, list)
 		})
 }
 
 // writeAccounts writes a row for each user and pool (a resource that quotas limit), if the user uses some of it or has a quota for it.
-func writeAccounts(w io.Writer, list *admin.AccountList) error {
-	t := newTable(w, "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE\tCHANGED BY")
+func writeAccounts(cmd *cobra.Command, list *admin.AccountList) error {
+	t := newTable(cmd.OutOrStdout(), "USER\tPOOL\tHOLDS\tQUOTA\tPOOL SIZE"+authorCell(cmd, "CHANGED BY"))
 	for _, a := range slices.Concat(list.Accounts, list.NodeAccounts) {
 		for _, p := range slices.Concat(list.Pools, list.NodePools) {
 			show := func(n int64) string { return strconv.FormatInt(n, 10) }
@@ -46,8 +46,8 @@ func writeAccounts(w io.Writer, list *admin.AccountList) error {
 			} else if a.Held[p.Name] == 0 {
 				continue
 			}
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n",
-				printable(a.Label), printable(p.Name), show(a.Held[p.Name]), quota, show(p.Size), author)
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s%s\n", printable(a.Label), printable(p.Name),
+				show(a.Held[p.Name]), quota, show(p.Size), authorCell(cmd, author))
 		}
 	}
 	return t.Flush()

@@ -19,7 +19,7 @@ import (
 )
 
 // clusterFlags lists the flags that are valid only with --cluster.
-var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash"}
+var clusterFlags = []string{"admin-addr", "timeout", "admin-token", "admin-token-file", "admin-ca-file", "hash", "authors"}
 
 // orCluster adds --cluster to a command that edits users.toml. With that flag the command calls the function "ask" instead of its own RunE,
 // and rejects the flags named in fileFlags.
@@ -100,18 +100,19 @@ func listClusterUsers(asJSON *bool) adminFunc {
 		if *asJSON {
 			return writeIndented(cmd.OutOrStdout(), all)
 		}
-		t := newTable(cmd.OutOrStdout(), "USER\tMAY DO\tCHANGED BY")
+		t := newTable(cmd.OutOrStdout(), "USER\tMAY DO"+authorCell(cmd, "CHANGED BY"))
 		for i := range all {
 			may, err := describePermissions(&all[i])
 			if err != nil {
 				return err
 			}
 
-			fmt.Fprintf(t, "%s\t%s\t", printable(all[i].Name), may)
+			authors := ""
 			for _, member := range all[i].ChangedEarlierBy {
-				fmt.Fprintf(t, "%d,", member)
+				authors += fmt.Sprint(member, ",")
 			}
-			fmt.Fprintln(t, formatAuthor(all[i].ChangedBy))
+			authors += formatAuthor(all[i].ChangedBy)
+			fmt.Fprintf(t, "%s\t%s%s\n", printable(all[i].Name), may, authorCell(cmd, authors))
 		}
 		return t.Flush()
 	}

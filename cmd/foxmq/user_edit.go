@@ -31,7 +31,7 @@ func newUserList() *cobra.Command {
 		}
 		return nil
 	}
-	return orCluster(usersFile(cmd, &path), listClusterUsers(asJSON), "file")
+	return orCluster(usersFile(withAuthors(cmd), &path), listClusterUsers(asJSON), "file")
 }
 
 func newUserRemove() *cobra.Command {

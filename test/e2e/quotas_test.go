@@ -70,7 +70,7 @@ func TestQuotasHoldOnAllNodes(t *testing.T) {
 	c.WaitReady(3)
 	logIn(3, "eve", mqtt.ClientIdentifierNotValid)
 	logIn(3, "bob", mqtt.Success)
-	says(3, "quota list eve/1", "POOL SIZE CHANGED BY eve/1 sessions 0 5 1048576 0")
+	says(3, "quota list eve/1", "POOL SIZE eve/1 sessions 0 5 1048576")
 	says(0, "quota set --anonymous --retained none", "")
 	second.Expect("PUBACK", retained("b"))
 	second.Expect("SUBACK 97", subscriptionTo("$queue/q/jobs"))

@@ -27,7 +27,7 @@ func TestAQueueRefuses(t *testing.T) {
 	n.says("", false, "queue", "set", "jobs", "--expiry", "never")
 	n.publish(1, message("t"))
 	n.Restart(0)
-	n.says("AT LIMIT CHANGED BY jobs t 0 1 0 1 0 0 - refusing now", false, "queue", "list")
+	n.says("AT LIMIT jobs t 0 1 0 1 0 0 - refusing now", false, "queue", "list")
 
 	watcher, sender := n.connect(oneAtATime).subscribe("#", 0), n.connect(mqtt.Connect{ClientID: "sender"})
 	sender.Expect("PUBACK 97", message("t"))

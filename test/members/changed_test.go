@@ -69,13 +69,13 @@ func TestReplaceListsWhatTheMemberChanged(t *testing.T) {
 	expectSays(t, c, []int{0, 1, 2}, changedByMember3, "replace", "3", "--wait", "1m", "-O", t.TempDir())
 
 	for command, want := range map[string]string{
-		"user list --cluster":         `(?m)^root +everything +3,0$`,
-		"quota list":                  `(?m)^\(anonymous\) +sessions .* 3$`,
-		"queue list":                  `(?m)^trap .* 3$`,
-		"bridge list":                 `(?ms)^leak [^\n]* 3$.*leak: paused by node 0`,
-		"members changed-by 0":        `(?s)answers about itself.*"alice".*"leak"`,
-		"members changed-by 1":        `^no user, ban, quota, queue or bridge names member 1\n$`,
-		"members changed-by 3 --json": `"queues": {\s+"names": \[\s+"trap"`,
+		"user list --cluster --authors": `(?m)^root +everything +3,0$`,
+		"quota list --authors":          `(?m)^\(anonymous\) +sessions .* 3$`,
+		"queue list --authors":          `(?m)^trap .* 3$`,
+		"bridge list --authors":         `(?ms)^leak [^\n]* 3$.*leak: paused by node 0`,
+		"members changed-by 0":          `(?s)answers about itself.*"alice".*"leak"`,
+		"members changed-by 1":          `^no user, ban, quota, queue or bridge names member 1\n$`,
+		"members changed-by 3 --json":   `"queues": {\s+"names": \[\s+"trap"`,
 	} {
 		args := append(strings.Fields(command), "--admin-addr", c.Nodes[0].Admin)
 		out, err := exec.Command(cluster.Binary(t), args...).CombinedOutput()
