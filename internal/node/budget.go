@@ -1,7 +1,7 @@
 package node
 
 import (
-	"slices"
+	"reflect"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/replica"
@@ -15,21 +15,22 @@ const (
 	longestPatience = time.Second
 )
 
+// longestSilence is how long an answer that nobody waits for may wait to be ordered together with other
+// transactions. Rounds of its own would bring the next vote nearer, which hashes all changed records.
+const longestSilence = time.Second
+
 // checkAnswer is this node's answer to the open check of the members' budgets (replica.BudgetCheck).
 // The loop owns it.
 type checkAnswer struct {
 	check  uint64 // 0: no check is open
 	given  replica.CheckAnswer
-	goOnAt int64 // when the node stops waiting for its peers; 0: it does not wait
+	nextAt int64 // when the next answer is due at the latest; 0: there is none
 }
 
 // watchBudgets copies the state machine's open check for the consensus loop.
 func (n *Node) watchBudgets(m *replica.Machine) {
 	last, next := n.budgetCheck.Load(), m.BudgetCheck()
-	if last == nil && next == nil {
-		return
-	}
-	if last != nil && next != nil && last.Index == next.Index && slices.Equal(last.Answers, next.Answers) {
+	if last == next || reflect.DeepEqual(last, next) {
 		return
 	}
 
@@ -53,15 +54,25 @@ func (l *loop) answerCheck(now int64) {
 func (l *loop) answerTo(check *replica.BudgetCheck, now int64) checkAnswer {
 	answer := l.answer
 	if answer.check != check.Index {
-		patience := min(patienceFactor*check.Work, longestPatience)
-		answer = checkAnswer{check: check.Index, given: replica.Reached, goOnAt: now + int64(patience)}
+		answer = checkAnswer{check: check.Index, nextAt: now + int64(longestSilence)}
 	}
 
-	if now >= answer.goOnAt || l.lacksOnlyAbsentPeers(check) {
+	if answer.given == replica.NoAnswer {
+		if now < answer.nextAt && !check.Urgent && !l.ordering() {
+			return answer
+		}
+		answer.given = replica.Reached
+		answer.nextAt = now + int64(min(patienceFactor*check.Work, longestPatience))
+	}
+
+	if now >= answer.nextAt || l.lacksOnlyAbsentPeers(check) {
 		return checkAnswer{check: check.Index, given: replica.GoOn}
 	}
 	return answer
 }
+
+// ordering reports whether there are transactions for which this node will make events.
+func (l *loop) ordering() bool { return l.node.pool.Waiting() || l.driver.Status().Unordered > 0 }
 
 // lacksOnlyAbsentPeers reports whether there are peers that have not answered, and none of them can
 // be expected to.

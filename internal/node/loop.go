@@ -340,7 +340,7 @@ func (l *loop) nextDue() (next int64) {
 	if l.stuck {
 		return l.node.cfg.Now() + retryDisk
 	}
-	for _, at := range [...]int64{l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due, l.answer.goOnAt} {
+	for _, at := range [...]int64{l.driver.NextTick(), l.nextTick(), l.absences.Next(), l.founding.due, l.answer.nextAt} {
 		if at != 0 && (next == 0 || at < next) {
 			next = at
 		}

@@ -15,11 +15,12 @@ import (
 const (
 	// baseBudget is the budget of a member in a cluster without network delays.
 	baseBudget = 250 * time.Millisecond
-	// checkAt is the outstanding work of one member at which a check begins. It is a small part of
+	// checkAt is the outstanding work of one member at which a check begins. It is only half of
 	// the budget, so that a busy member can go on while the answers are being ordered.
-	checkAt = baseBudget / 4
+	checkAt = baseBudget / 2
 	// timerBudget is the budget for the timers of one member's sessions. It is smaller, because all
-	// their effects belong to one transaction, and so are in memory together.
+	// their effects belong to one transaction, and so are in memory together. It must not be less
+	// than checkAt, or timers could wait without a check.
 	timerBudget = baseBudget / 2
 	// MaxLatency is the highest CaughtUp.Latency.
 	MaxLatency = 500 * time.Millisecond
@@ -77,6 +78,7 @@ type CaughtUp struct {
 type BudgetCheck struct {
 	Index   uint64
 	Work    time.Duration // the price of all work that it covers
+	Urgent  bool          // transactions or timers wait for its end
 	Answers []CheckAnswer // by slot in the list of members
 }
 
@@ -116,6 +118,10 @@ func (m *Machine) BudgetCheck() *BudgetCheck {
 
 	check := &BudgetCheck{Index: m.budgets.check}
 	m.budgets.eachBalance(func(b *balance) { check.Work += b.checked }) // former members' timers too
+	check.Urgent = slices.ContainsFunc(m.members.nodes, func(n *node) bool {
+		return m.OverBudget(n.member) || !m.mayRunTimers(n.member)
+	})
+
 	for _, member := range m.members.list.Members {
 		check.Answers = append(check.Answers, m.members.get(member.Number).budget.answer)
 	}
@@ -130,9 +136,20 @@ func (m *Machine) bill(b *balance) {
 	}
 
 	b.owed += price
-	if b.owed >= checkAt && m.budgets.check == 0 {
+	if b.owed < checkAt {
+		return
+	}
+
+	// A burst uses up the budget before anybody can answer. One check then covers all of it.
+	usedUp := b.owed >= m.budgets.limit() && b.owed-price < m.budgets.limit()
+	if m.budgets.check == 0 || usedUp && !m.budgets.answered() {
 		m.beginCheck()
 	}
+}
+
+// answered reports whether any member has answered the open check.
+func (b *budgets) answered() bool {
+	return slices.ContainsFunc(b.members.nodes, func(n *node) bool { return n.budget.answer != NoAnswer })
 }
 
 // mayRunTimers reports whether the budget allows more timers of the member's sessions.

@@ -93,8 +93,16 @@ func TestCheckEndsWithAllAnswersOrASupermajorityThatGoesOn(t *testing.T) {
 
 func TestCheckCoversOnlyEarlierWork(t *testing.T) {
 	p := newPriced(t)
-	p.exhaust(3)
+	for p.BudgetCheck() == nil {
+		p.Apply(p.now, 3, p.encode(3, manyPromises), &p.res)
+	}
 	first := p.BudgetCheck()
+	p.answer(replica.Reached, 0)
+	p.exhaust(3)
+	if first.Urgent || !p.BudgetCheck().Urgent {
+		t.Error("a check must be urgent only while somebody waits for it")
+	}
+
 	p.answer(replica.GoOn, 0, 1, 2)
 	if work := p.exhaust(3); work > first.Work+p.Price() {
 		t.Errorf("a check of %v has allowed %v more", first.Work, work)
@@ -105,6 +113,16 @@ func TestCheckCoversOnlyEarlierWork(t *testing.T) {
 	}
 	if !p.OverBudget(3) {
 		t.Error("answers to an earlier check have ended this one")
+	}
+}
+
+func TestOneCheckCoversAWholeBurst(t *testing.T) {
+	p := newPriced(t)
+	first := p.exhaust(3)
+	p.answer(replica.GoOn, 0, 1, 2)
+
+	if next := p.exhaust(3); next != first {
+		t.Errorf("after a burst of %v the member may cause %v", first, next)
 	}
 }
 
