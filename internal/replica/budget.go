@@ -13,14 +13,15 @@ import (
 // them again. So a member may keep the nodes busy, but cannot build a long queue ahead of the
 // others' transactions. docs/internals/decisions/0016-budgets.md gives the reasons.
 const (
-	// baseBudget is the budget of a member in a cluster without network delays.
+	// baseBudget is the budget of a member in a cluster without network delays or sessions.
 	baseBudget = 250 * time.Millisecond
-	// checkAt is the outstanding work of one member at which a check begins. It is only half of
-	// the budget, so that a busy member can go on while the answers are being ordered.
-	checkAt = baseBudget / 2
+	// After a message to all persistent sessions, the next vote hashes and stores every one of them,
+	// which takes about hashingPerSession each. The rounds of a check bring that vote nearer. So the
+	// budget grows by this time, up to mostHashing, or checks would cost more than the work itself.
+	hashingPerSession = 2 * recordPrice
+	mostHashing       = 3 * baseBudget
 	// timerBudget is the budget for the timers of one member's sessions. It is smaller, because all
-	// their effects belong to one transaction, and so are in memory together. It must not be less
-	// than checkAt, or timers could wait without a check.
+	// their effects belong to one transaction, and so are in memory together.
 	timerBudget = baseBudget / 2
 	// MaxLatency is the highest CaughtUp.Latency.
 	MaxLatency = 500 * time.Millisecond
@@ -33,6 +34,7 @@ type budgets struct {
 	members *memberSet
 	check   uint64        // index at which the open check began; 0 if none is open
 	latency time.Duration // how long ordering takes, by the answers to the last check
+	hashing time.Duration // see hashingPerSession; as of the last check
 }
 
 // balance is an amount of outstanding work.
@@ -89,7 +91,13 @@ func (m *Machine) hasBudgets() bool {
 
 // limit returns how much work may be outstanding. A check takes about two latencies to end, and a
 // busy member must not run out of budget meanwhile.
-func (b *budgets) limit() time.Duration { return baseBudget + 2*b.latency }
+func (b *budgets) limit() time.Duration { return baseBudget + b.hashing + 2*b.latency }
+
+// needsCheck reports whether a member has so much work outstanding that a check must be open. For
+// transactions that is half of the budget, so that it can go on while the answers are being ordered.
+func (b *budgets) needsCheck(n *node) bool {
+	return n.budget.owed >= (baseBudget+b.hashing)/2 || n.budget.timed.owed >= timerBudget
+}
 
 // OverBudget reports whether the member's transactions have to wait for the end of a check.
 func (m *Machine) OverBudget(member int) bool {
@@ -128,15 +136,15 @@ func (m *Machine) BudgetCheck() *BudgetCheck {
 	return check
 }
 
-// bill adds the work that the transaction has done since the last call to a balance.
-func (m *Machine) bill(b *balance) {
+// bill adds the work that the transaction has done since the last call to one of a member's balances.
+func (m *Machine) bill(n *node, b *balance) {
 	price := m.meter.take()
 	if price == 0 || !m.hasBudgets() {
 		return
 	}
 
 	b.owed += price
-	if b.owed < checkAt {
+	if !m.budgets.needsCheck(n) {
 		return
 	}
 
@@ -197,7 +205,7 @@ func (c *CaughtUp) apply(m *Machine, res *Result) Outcome {
 	// Most of the answers come from correct members, so faulty ones cannot choose the median.
 	slices.Sort(latencies)
 	m.budgets.latency = latencies[len(latencies)/2]
-	m.bill(&own.balance)
+	m.bill(m.members.nodes[res.Node], &own.balance)
 	m.endCheck()
 
 	// Timers that waited for the budget go on at once, since no other transaction may follow.
@@ -207,14 +215,11 @@ func (c *CaughtUp) apply(m *Machine, res *Result) Outcome {
 
 // endCheck removes the checked work from all balances, and begins the next check if one is due.
 func (m *Machine) endCheck() {
-	var most time.Duration
-	m.budgets.eachBalance(func(b *balance) {
-		*b = balance{owed: b.owed - b.checked}
-		most = max(most, b.owed)
-	})
+	m.budgets.eachBalance(func(b *balance) { *b = balance{owed: b.owed - b.checked} })
+	m.budgets.hashing = min(time.Duration(m.counts.Sessions)*hashingPerSession, mostHashing)
 
 	m.budgets.check = 0
-	if most >= checkAt {
+	if slices.ContainsFunc(m.members.nodes, m.budgets.needsCheck) {
 		m.beginCheck()
 	}
 }

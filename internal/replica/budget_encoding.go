@@ -37,7 +37,7 @@ func (d *decoder) latency() time.Duration   { return time.Duration(d.AtMost(uint
 func (*budgets) appendKey(dst []byte) []byte { return append(dst, recordBudgets) }
 
 func (b *budgets) appendValue(dst []byte) []byte {
-	dst = appendNumbers(dst, b.check, uint64(b.latency))
+	dst = appendNumbers(dst, b.check, uint64(b.latency), uint64(b.hashing))
 
 	for _, n := range b.members.nodes {
 		dst = n.budget.append(dst)
@@ -57,12 +57,14 @@ func (l *loader) budgets() record {
 	b := &l.machine.budgets
 	b.check = l.AtMost(l.machine.index)
 	b.latency = l.latency()
+	b.hashing = time.Duration(l.AtMost(uint64(mostHashing)))
 
 	for _, n := range b.members.nodes {
 		n.budget.balance = l.balance()
 		n.budget.timed = l.balance()
 		n.budget.answer = l.checkAnswer()
 		n.budget.latency = l.latency()
+		l.check(b.check > 0 || !b.needsCheck(n), "much work is outstanding, but no check is open")
 	}
 	return b
 }
@@ -70,6 +72,5 @@ func (l *loader) budgets() record {
 func (l *loader) balance() (b balance) {
 	b.owed = time.Duration(l.AtMost(math.MaxInt64))
 	b.checked = time.Duration(l.AtMost(uint64(b.owed)))
-	l.check(b.owed < checkAt || l.machine.budgets.check > 0, "much work is outstanding, but no check is open")
 	return b
 }

@@ -142,6 +142,24 @@ func TestBudgetGrowsWithTheLatencyOfCorrectMembers(t *testing.T) {
 	}
 }
 
+func TestBudgetGrowsWithTheSessionsUpToABound(t *testing.T) {
+	p := newPriced(t)
+	for _, step := range []struct {
+		more int
+		want time.Duration
+	}{{10_000, 330 * time.Millisecond}, {100_000, time.Second}} {
+		p.crowd(1, step.more, replica.Connect{Expiry: 60}, nil)
+		p.exhaust(2)
+		for p.BudgetCheck() != nil {
+			p.answer(replica.GoOn, 0, 1, 2)
+		}
+
+		if got := p.exhaust(3); (got - step.want).Abs() > p.Price() {
+			t.Errorf("with %d sessions the budget is %v, want %v", p.Counts().Sessions, got, step.want)
+		}
+	}
+}
+
 func TestEarlierLevelsAndSingleNodesHaveNoBudgets(t *testing.T) {
 	for members, at := range map[int]int{4: level.Shares, 1: level.Highest} {
 		m := replica.New(members, replica.DefaultLimits)

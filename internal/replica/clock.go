@@ -120,7 +120,8 @@ func (m *Machine) runTimers(res *Result) {
 		}
 
 		m.runTimer(t, res)
-		m.bill(&m.members.nodes[member].budget.timed)
+		n := m.members.nodes[member]
+		m.bill(n, &n.budget.timed)
 	}
 }
 

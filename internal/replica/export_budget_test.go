@@ -22,5 +22,6 @@ func (m *Machine) Overload(member int) {
 	m.settleClaims(&res)
 
 	m.meter = meter{unbilled: m.budgets.limit()}
-	m.bill(&m.members.nodes[member].budget.timed)
+	n := m.members.nodes[member]
+	m.bill(n, &n.budget.timed)
 }

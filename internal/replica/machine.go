@@ -111,7 +111,8 @@ func (m *Machine) Apply(now int64, node int, tx []byte, res *Result) {
 	if m.claims.unsettled != nil {
 		m.settleClaims(res)
 	}
-	m.bill(&m.members.nodes[node].budget.balance)
+	submitter := m.members.nodes[node]
+	m.bill(submitter, &submitter.budget.balance)
 
 	if m.drops != nil {
 		res.Drops, m.drops = m.drops, nil
