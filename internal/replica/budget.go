@@ -93,10 +93,10 @@ func (m *Machine) hasBudgets() bool {
 // busy member must not run out of budget meanwhile.
 func (b *budgets) limit() time.Duration { return baseBudget + b.hashing + 2*b.latency }
 
-// needsCheck reports whether a member has so much work outstanding that a check must be open. For
-// transactions that is half of the budget, so that it can go on while the answers are being ordered.
+// needsCheck reports whether a member has so much work outstanding that a check must be open.
+// That is half of a budget, so that it can go on while the answers are being ordered.
 func (b *budgets) needsCheck(n *node) bool {
-	return n.budget.owed >= (baseBudget+b.hashing)/2 || n.budget.timed.owed >= timerBudget
+	return n.budget.owed >= (baseBudget+b.hashing)/2 || n.budget.timed.owed >= timerBudget/2
 }
 
 // OverBudget reports whether the member's transactions have to wait for the end of a check.
