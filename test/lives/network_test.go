@@ -24,6 +24,7 @@ type network struct {
 	mu        sync.Mutex
 	rng       *rand.Rand // guarded by mu, like all fields below
 	links     map[[2]netip.Addr]*link
+	accesses  map[netip.Addr]*access
 	receivers map[netip.AddrPort]simnet.PacketReceiver
 	listeners map[string]*listener
 }
@@ -38,7 +39,7 @@ type link struct {
 
 func newNetwork(rng *rand.Rand, delay time.Duration) *network {
 	return &network{
-		delay: delay, rng: rng, links: map[[2]netip.Addr]*link{},
+		delay: delay, rng: rng, links: map[[2]netip.Addr]*link{}, accesses: map[netip.Addr]*access{},
 		receivers: map[netip.AddrPort]simnet.PacketReceiver{}, listeners: map[string]*listener{},
 	}
 }
@@ -70,27 +71,43 @@ func addrPort(a net.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(at.Addr().Unmap(), at.Port())
 }
 
+// send takes a datagram through its sender's bottleneck and over its link.
 func (n *network) send(p simnet.Packet) {
-	to := addrPort(p.To)
+	from, to := addrPort(p.From).Addr(), addrPort(p.To).Addr()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := n.link(addrPort(p.From).Addr(), to.Addr())
-	if l.cuts > 0 || l.lossy > 0 && n.rng.IntN(100) < 15*l.lossy {
+
+	queued, ok := n.access(from).up.pass(len(p.Data))
+	l := n.link(from, to)
+	if !ok || l.cuts > 0 || l.lossy > 0 && n.rng.IntN(100) < 15*l.lossy {
 		return
 	}
-	wait := max(l.delay, time.Until(l.last)+time.Microsecond) // timers that are due together fire in any order
+
+	wait := max(queued+l.delay, time.Until(l.last)+time.Microsecond) // timers that are due together fire in any order
 	l.last = time.Now().Add(wait)
 	if l.lossy > 0 {
 		wait += between(n.rng, 0, 3*l.delay)
 	}
-	time.AfterFunc(wait, func() {
-		n.mu.Lock()
-		r := n.receivers[to]
-		n.mu.Unlock()
-		if r != nil {
-			r.RecvPacket(p)
-		}
-	})
+	time.AfterFunc(wait, func() { n.arrive(p) })
+}
+
+// arrive takes a datagram through its receiver's bottleneck.
+func (n *network) arrive(p simnet.Packet) {
+	to := addrPort(p.To)
+	n.mu.Lock()
+	queued, ok := n.access(to.Addr()).down.pass(len(p.Data))
+	n.mu.Unlock()
+	if !ok {
+		return
+	}
+
+	time.Sleep(queued)
+	n.mu.Lock()
+	r := n.receivers[to]
+	n.mu.Unlock()
+	if r != nil {
+		r.RecvPacket(p)
+	}
 }
 
 // sockets is one process's access to the network. It implements platform.Network.
