@@ -1,6 +1,10 @@
 package driver
 
-import "github.com/foxmq/foxmq/internal/util/container"
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/util/container"
+)
 
 // Status is a snapshot of a driver's state for monitoring.
 type Status struct {
@@ -22,6 +26,10 @@ type Status struct {
 	Ready     bool         // the node creates events, or would if Hold did not stop it
 	Founding  bool         // the node creates no events yet, has no data, and knows of no existing cluster
 	Absent    []int        // members that must connect before the cluster can be founded; nil if the node does not wait for any
+
+	Reached    uint64 // the highest round that a correct member is known to have reached; at least Pending
+	WindowFull int64  // total ns for which transactions have waited because the peers had not received earlier ones
+	Pause      int64  // average ns that this node now keeps between its events, so that a slow peer keeps up
 }
 
 // State reports whether a node creates events.
@@ -50,6 +58,7 @@ type PeerStatus struct {
 	Handed    uint64 // approximate bytes sent to it on request
 	Again     uint64 // the part of those bytes that it had been sent before
 	Payload   int    // payload bytes in its events that are not ancient
+	Late      int64  // by how many ns it confirms own events later than its distance explains
 }
 
 // Status returns the driver's current status.
@@ -73,6 +82,7 @@ func (d *Driver) Status() Status {
 		Ready:     d.boot.active || d.boot.ready,
 		Founding:  d.founding(),
 		Absent:    d.absent(),
+		Reached:   d.reached(),
 	}
 	for i := range d.peers {
 		if p := &d.peers[i]; i != d.self {
@@ -108,6 +118,13 @@ func (d *Driver) State() State {
 		return Waiting
 	}
 	return Active
+}
+
+// reached returns the highest round that this node, or more than f creators, have reached.
+func (d *Driver) reached() uint64 {
+	rounds := append(make([]uint64, 0, usualMembers), d.ahead...)
+	slices.Sort(rounds)
+	return max(d.engine.Pending(), rounds[len(rounds)-1-d.faults])
 }
 
 // This node counts as behind if more than f creators are at least behindRounds rounds ahead of it.
