@@ -223,9 +223,11 @@ func (c *clients) startReader() {
 }
 
 // index returns the index of the latest transaction that the first member has applied.
-func (l *life) index() (index uint64) {
-	l.await("a node tells its index", readyWithin, func() error {
-		s, err := l.present()[0].status()
+func (l *life) index() uint64 { return l.present()[0].index() }
+
+func (h *host) index() (index uint64) {
+	h.life.await("a node tells its index", readyWithin, func() error {
+		s, err := h.status()
 		index = s.Node.Stream.Index
 		return err
 	})

@@ -76,8 +76,9 @@ func (d *disk) losePower(rng *rand.Rand) (err error) {
 // processFS is one process's access to a disk. It implements vfs.FS.
 type processFS struct {
 	vfs.FS
-	disk  *disk
-	alive context.Context
+	disk      *disk
+	processor *processor
+	alive     context.Context
 }
 
 var errDead = errors.New("the process is dead")
@@ -173,6 +174,8 @@ type file struct {
 }
 
 func (f *file) WriteAt(p []byte, at int64) (int, error) {
+	f.fs.processor.spend(f.fs.alive, writeCost+time.Duration(len(p))*byteCost)
+
 	switch err := f.fs.grow(); {
 	case errors.Is(err, syscall.ENOSPC):
 		n, _ := f.File.WriteAt(p[:len(p)/2], at)

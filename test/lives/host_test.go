@@ -43,6 +43,8 @@ type host struct {
 	dir  string // the configuration directory, with the data directory in it
 	disk *disk
 
+	processor processor
+
 	number int // of its member; set before the node starts
 
 	skew    atomic.Int64  // how far the system's clock is ahead, in ns
@@ -116,10 +118,11 @@ func (h *host) start() {
 	alive, die := context.WithCancel(context.Background())
 	running, stop := context.WithCancel(alive)
 	p := &process{sockets: &sockets{network: h.life.network, ip: h.ip}, die: die, stop: stop, done: make(chan struct{})}
+	p.sockets.spend = func(cost time.Duration) { h.processor.spend(alive, cost) }
 	h.process = p
 	boot, booted := fmt.Sprint(h.name, "-", h.boot), h.booted
 	machine := platform.Platform{
-		Network: p.sockets, FS: processFS{vfs.OS(), h.disk, alive}, Boot: boot,
+		Network: p.sockets, FS: processFS{vfs.OS(), h.disk, &h.processor, alive}, Boot: boot,
 		Clock: func() clock.Moment {
 			return clock.Moment{Wall: time.Now().UnixNano() + h.skew.Load(), Boot: boot, Uptime: int64(time.Since(booted))}
 		},

@@ -67,6 +67,8 @@ type life struct {
 	awaited map[string]chan struct{} // see logged; guarded by mu
 	skews   []time.Duration          // all that any clock has had; guarded by mu
 	hook    *webhook
+
+	scarcities []*scarcity // those that last now, the latest last; guarded by mu
 }
 
 func newLife(t *testing.T, dir string, seed uint64, only string) *life {
@@ -95,7 +97,7 @@ func (l *life) live() {
 	storms := l.drawStorms()
 	l.found(storms[0])
 	for _, s := range storms {
-		if l.clients == nil {
+		if l.clients == nil && s.name != "scarce" { // that storm starts them if it has room for them
 			l.clients = l.startClients()
 		}
 		if l.weather(s); l.clients != nil {

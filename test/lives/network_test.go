@@ -116,6 +116,8 @@ type sockets struct {
 	ip      netip.Addr
 	dead    atomic.Bool    // the process was killed, so nothing that it sends arrives
 	close   []func() error // close all that the process has opened; guarded by network.mu
+
+	spend func(cost time.Duration) // takes processor time; only nodes have it, and only they use UDP
 }
 
 // own has a socket closed when the process dies.
@@ -160,7 +162,7 @@ func (s *sockets) ListenPacket(_ context.Context, _, addr string) (net.PacketCon
 	}
 	conn := simnet.NewBlockingSimConn(net.UDPAddrFromAddrPort(at), s)
 	s.own(conn.Close)
-	return conn, nil
+	return &costlyConn{conn, s.spend}, nil
 }
 
 func (s *sockets) Listen(_ context.Context, _, addr string) (net.Listener, error) {

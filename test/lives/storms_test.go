@@ -30,6 +30,7 @@ var stormKinds = []*stormKind{
 	{"backup", 5, 1, (*storm).restoreBackup},
 	{"blackout", 6, 1, (*storm).blackout},
 	{"idle", 5, 1, (*storm).idle},
+	{"scarce", 8, 2, (*storm).scarce},
 }
 
 // drawStorms draws the storms of a life. An upgrade can only come first, since the cluster must be founded with the old program.
@@ -44,7 +45,9 @@ func (l *life) drawStorms() (storms []*stormKind) {
 		l.fatalf("there is no storm %q", l.only)
 	}
 	for i := range pick(l.rng, 1, 1, 1, 1, 2, 2, 3) {
-		if k := pick(l.rng, lots...); i == 0 || k.name != "upgrade" {
+		k := pick(l.rng, lots...)
+		again := k.name == "scarce" && slices.Contains(storms, k) // it is long, and has several trials itself
+		if i == 0 || k.name != "upgrade" && !again {
 			storms = append(storms, k)
 		}
 	}
@@ -130,6 +133,8 @@ var faultKinds = []faultKind{
 	{"loss", false, (*fault).loseDatagrams},
 	{"slow disk", false, func(f *fault) { f.while(f.hosts[0].disk.slow.Add) }},
 	{"clock", false, (*fault).setClock},
+	{"thin link", false, (*fault).thinLinks},
+	{"slow processor", false, (*fault).slowProcessors},
 }
 
 // addFaults starts random faults on these hosts. Any number of nodes may be unavailable at once, but no more may forget what they have
