@@ -145,6 +145,9 @@ func (v *levels) setLevel(to uint64) {
 		n.pool.Salt()
 		n.pool.Split()
 	}
+	if to >= level.Fragments {
+		n.pool.Fragment()
+	}
 	if to >= level.ShortSteps {
 		n.graph.UseShortSteps()
 	}

@@ -367,7 +367,7 @@ func (s source) Fill(dst []byte, incarnation uint64, limit int) []byte {
 		return dst
 	}
 	if s.node.checkpointer.manyChanges.Load() {
-		limit = min(limit, slowPayload)
+		return s.node.pool.FillSlowly(dst, incarnation, limit, slowPayload)
 	}
 	return s.node.pool.Fill(dst, incarnation, limit)
 }

@@ -50,7 +50,7 @@ func (t *meter) countDecoding(command []byte) {
 	}
 
 	switch command[0] {
-	case kindPublish, kindPublishOnce, kindPiece, kindImport, kindResend, kindInstructions:
+	case kindPublish, kindPublishOnce, kindPiece, kindFragment, kindPart, kindImport, kindResend, kindInstructions:
 		t.count(len(command), bytePrice)
 	case kindRise, kindApprove, kindConfirm:
 		t.count(len(command), keyBytePrice)

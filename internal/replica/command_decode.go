@@ -103,6 +103,10 @@ func (d *decoder) fields(kind byte) Command {
 		return d.suspect()
 	case kindPiece:
 		return d.piece()
+	case kindFragment:
+		return &Fragment{d.span()}
+	case kindPart:
+		return &Part{d.span()}
 	case kindRise:
 		return d.rise()
 	case kindDisconnect:

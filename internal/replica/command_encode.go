@@ -37,6 +37,8 @@ const (
 	kindCancelTimer
 	kindClaim // a Lease, followed by a Subscribe
 	kindCaughtUp
+	kindFragment
+	kindPart
 )
 
 // The flags of a message's encoding. Its two lowest bits are the QoS.

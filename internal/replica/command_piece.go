@@ -29,14 +29,9 @@ func PieceOf(command []byte, number int) Piece {
 func (p *Piece) Last() bool { return (p.Number+1)*PieceSize >= p.Total }
 
 // Append implements Command.
-func (p *Piece) Append(dst []byte) []byte { return append(p.AppendHead(dst), p.Data...) }
-
-// MaxPieceHead is how many bytes AppendHead appends at most.
-const MaxPieceHead = 8
-
-// AppendHead appends the part of the piece's encoding that comes before Data.
-func (p *Piece) AppendHead(dst []byte) []byte {
-	return appendNumbers(append(dst, kindPiece), uint64(p.Total), uint64(p.Number))
+func (p *Piece) Append(dst []byte) []byte {
+	dst = appendNumbers(append(dst, kindPiece), uint64(p.Total), uint64(p.Number))
+	return append(dst, p.Data...)
 }
 
 func (d *decoder) piece() *Piece {
@@ -73,10 +68,16 @@ func (p *Piece) apply(m *Machine, res *Result) Outcome {
 	if !ok || d.Err != nil {
 		return Invalid
 	}
-	if msg := &publish.Message; len(msg.Properties)+len(msg.Payload) < p.Total/2 { // they would keep the whole command in memory, uncounted
-		msg.Detach()
-	}
+	publish.Message.detachIfSmall(p.Total)
 	return m.execute(publish, res)
+}
+
+// detachIfSmall copies a message out of its command if it takes less than half of the command's length.
+// It would otherwise keep the whole command in memory, uncounted.
+func (m *Message) detachIfSmall(length int) {
+	if len(m.Properties)+len(m.Payload) < length/2 {
+		m.Detach()
+	}
 }
 
 // collect stores a piece. It returns nil if the piece neither starts a command nor follows the last collected piece.

@@ -172,6 +172,8 @@ type Result struct {
 	Drops   []loss.Drop  // acknowledged messages that the transaction or its timers have dropped, in no particular order
 	Claims  []ClaimEvent // changes of claims, which take effect after the Effects
 	Answer  *Answer      // for a Publish with Instructions that is Applied, Unmet, or Repeated because of its ID; otherwise nil
+	// Collected is above 0 after a Part other than the last: so many bytes of its transaction have arrived.
+	Collected int
 	// Own is true if this node submitted the transaction since it started. Token is then the token that it was submitted with. Own results
 	// arrive once each, in the order of submission, and never with the outcome Ignored. The state machine leaves both fields zero; package
 	// node sets them.

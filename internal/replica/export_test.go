@@ -23,6 +23,12 @@ func (m *Machine) Digest() [sha256.Size]byte {
 		for _, p := range m.members.nodes[i].partial.pieces {
 			d.buffer = p.Append(d.buffer)
 		}
+		for _, a := range &m.members.nodes[i].assemblies {
+			if a.filled > 0 {
+				d.numbers(uint64(a.lane), uint64(len(a.command)))
+				d.text(string(a.command[:a.filled]))
+			}
+		}
 	}
 	d.flush()
 	for _, client := range slices.Sorted(maps.Keys(m.sessions.byClient)) {

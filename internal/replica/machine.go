@@ -161,8 +161,13 @@ func (m *Machine) runCommand(tx []byte, res *Result) {
 		return
 	case d.atCaughtUp():
 		res.Header = Header{} // it has no number
-	case !m.acceptNext(res):
+	case !m.isNext(res):
 		return
+	case d.atPart():
+		res.Outcome = m.runPart(&d, res)
+		return
+	default:
+		m.useNumber(m.members.nodes[res.Node])
 	}
 
 	m.meter.countDecoding(d.Rest)
@@ -173,10 +178,10 @@ func (m *Machine) runCommand(tx []byte, res *Result) {
 	}
 }
 
-// acceptNext reports whether the transaction is the next one expected from its node, and counts it if so. The first transaction of a higher
-// incarnation (run of the node) shows that the node has restarted, so its earlier connections have ended. An accepted transaction cancels
-// other members' reports that its node is down.
-func (m *Machine) acceptNext(res *Result) bool {
+// isNext reports whether the transaction is the next one expected from its node. The first transaction
+// of a higher incarnation (run of the node) shows that the node has restarted, so its earlier
+// connections have ended.
+func (m *Machine) isNext(res *Result) bool {
 	n := m.members.nodes[res.Node]
 	switch {
 	case res.Header.Incarnation < n.incarnation:
@@ -186,14 +191,20 @@ func (m *Machine) acceptNext(res *Result) bool {
 			return false
 		}
 		m.releaseMember(n, res)
+		m.dropAssemblies(n)
 		n.incarnation, n.next = res.Header.Incarnation, 0
 	}
-	if res.Header.Number != n.next {
-		return false
-	}
+	return res.Header.Number == n.next
+}
+
+// useNumber counts a member's transaction, which cancels other members' reports that it is down.
+func (m *Machine) useNumber(n *node) {
 	n.next++
 	n.suspectedBy = n.suspectedBy[:0]
-	return true
+
+	if parts := &n.assemblies[partLane]; parts.filled > 0 {
+		parts.drop(m) // the transaction has arrived whole after all
+	}
 }
 
 func (m *Machine) execute(cmd Command, res *Result) Outcome {

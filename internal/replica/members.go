@@ -29,12 +29,22 @@ type node struct {
 	claimants   map[uint64]*claimant // connections with claims, by number; kept until the member reports closing them (Closure)
 	suspectedBy []int                // members that consider this one down, ascending
 	partial     partial              // the command that this member is sending in pieces
+	assemblies  [Lanes + 1]assembly  // the commands that it is sending in fragments or parts, by lane
 	budget      memberBudget         // stored in the record of Machine.budgets
 	deaths      uint64               // how often it was declared dead; not part of the replicated state
 }
 
 func newNode(member int) *node {
-	return &node{member: member, connections: map[uint64]*session{}, overtaken: map[uint64]*session{}, claimants: map[uint64]*claimant{}}
+	n := &node{
+		member:      member,
+		connections: map[uint64]*session{},
+		overtaken:   map[uint64]*session{},
+		claimants:   map[uint64]*claimant{},
+	}
+	for lane := range n.assemblies {
+		n.assemblies[lane] = assembly{member: member, lane: lane}
+	}
+	return n
 }
 
 // Approve reports that the operator of the submitting node approves a new list of members (package membership). It replaces that node's
@@ -109,6 +119,7 @@ func (m *Machine) switching() bool { return m.members.list.Number > m.switches+1
 func (m *Machine) switchList(res *Result) {
 	for _, member := range m.poll.Leaving {
 		m.releaseMember(m.members.nodes[member], res)
+		m.dropAssemblies(m.members.nodes[member])
 		m.changes.drop(m.members.nodes[member])
 		m.members.nodes[member] = newNode(member) // reset it, since a faulty member may have used up all incarnation numbers
 	}
@@ -188,6 +199,7 @@ func (m *Machine) Resettle(members int) {
 	m.messages = 0 // this counter is not replicated, so reset it to get the same result on every node
 	for i := range m.members.nodes {
 		m.releaseMember(m.members.nodes[i], &res)
+		m.dropAssemblies(m.members.nodes[i])
 	}
 	for i := range m.members.nodes {
 		m.changes.drop(m.members.nodes[i])

@@ -29,6 +29,7 @@ import (
 //	bookmark      session                its position in the history, and the new messages buffered for it (history_recall.go)
 //	tree          -                      the right edge of the Merkle tree over the stream (tree.go)
 //	piece         member, number         a part of the Publish that the member is sending (command_piece.go)
+//	assembly      member, lane, offset   up to 128 KiB of a command that arrives in fragments or parts
 //	work queue    name                   its filter and settings (work_records.go)
 //	worker        session, name          a session's membership in a work queue
 //	job           name, serial           a message in a work queue, with the ID of its body, its failures and its assigned session
@@ -63,6 +64,7 @@ const (
 	recordCursor
 	recordBridge
 	recordPiece
+	recordAssembly
 	recordBookmark  = 31
 	recordTree      = 32
 	recordWorkQueue = 40

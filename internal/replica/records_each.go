@@ -19,6 +19,11 @@ func (m *Machine) EachRecord(f func(key, value []byte)) {
 		for _, p := range m.members.nodes[i].partial.pieces {
 			w.emit(p)
 		}
+		for _, a := range &m.members.nodes[i].assemblies {
+			for _, r := range a.records {
+				w.emit(r)
+			}
+		}
 	}
 	for _, e := range m.retained.topics.All() {
 		w.emit(e)

@@ -92,6 +92,7 @@ var recordReaders = [256]func(*loader) record{
 	recordMeta:         (*loader).meta,
 	recordTree:         (*loader).tree,
 	recordPiece:        (*loader).piece,
+	recordAssembly:     (*loader).assembly,
 	recordMember:       (*loader).member,
 	recordBody:         (*loader).body,
 	recordRetained:     (*loader).retained,

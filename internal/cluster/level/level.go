@@ -39,6 +39,7 @@ const (
 	OwnRecalls     = Bounds // a node sends only those messages of the history that it has read itself
 	CheckedEntries = Bounds // only users and erasures can be stored as entries
 	Authors        = Bounds // quotas, queues and bridges name the member that last changed them
+	Fragments      = Bounds // any command can be cut to fit into events of any size
 )
 
 // ErrUnsupported means that the cluster has risen to a machine level that this program does not support.

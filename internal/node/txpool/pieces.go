@@ -4,7 +4,6 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/util/fair"
 )
@@ -12,6 +11,14 @@ import (
 // Split makes the pool cut long publishes into pieces from now on, so that other clients' transactions can go between the pieces.
 // The state machine must be at a level that supports pieces.
 func (p *Pool) Split() { p.splits.Store(true) }
+
+// Fragment makes the pool cut every command that exceeds the limit of Fill from now on. The state
+// machine must be at level.Fragments.
+func (p *Pool) Fragment() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.fragments = true
+}
 
 // encodeLarge encodes a publish whose encoding takes at most the given size. It copies the payload, which comes last, in steps. A copy
 // cannot be preempted, so copying several MiB at once would hold up the garbage collector, and with it every goroutine.
@@ -27,55 +34,111 @@ func encodeLarge(p replica.Publish, size int) []byte {
 	return command
 }
 
-// splitting is the transaction whose pieces are being put into events. It stays at the front of its client's queue until the
-// last piece, so that the client's later transactions follow it.
-type splitting struct {
-	next transaction // the next piece; next.split is false if there is none
-	from fair.Key
+// form is how a command is put into events.
+type form uint8
+
+const (
+	whole       form = iota
+	fixedPieces      // as replica.Piece
+	fragments        // as replica.Fragment
+)
+
+// lane has commands of which the state machine collects only one at a time. Each also stays at the front
+// of its client's queue until its last piece, so that the client's later commands follow it. The turns
+// of all these clients go to the current command.
+type lane struct {
+	current transaction              // what is left of the command that is being sent; empty if there is none
+	from    fair.Key                 // its client
+	waiting *fair.Queue[transaction] // nil until the lane is first used
 }
 
-// front returns the next transaction to put into an event. One must be waiting. The caller holds mu.
-//
-// The state machine reassembles only one command per member at a time. So if another long command is next, the remaining pieces of
-// the current one are sent first.
-func (p *Pool) front() *transaction {
-	t, _ := p.waiting.Front()
-	if t.split && p.splitting.next.split {
-		return &p.splitting.next
+// laneOf returns the lane of the command at the front of p.waiting, and adds the command to it if it
+// is new. The caller holds mu.
+func (p *Pool) laneOf(t *transaction) *lane {
+	isNew := t.form == whole
+	if isNew {
+		t.total = int32(len(t.command))
+		t.form = fixedPieces
+		if p.fragments {
+			t.form = fragments
+		}
 	}
-	return t
+
+	l := &p.lanes[replica.Lanes]
+	if t.form == fragments {
+		l = &p.lanes[replica.LaneOf(len(t.command))]
+	}
+	if l.waiting == nil {
+		l.waiting = fair.NewQueue[transaction](int64(t.total))
+	}
+	if isNew {
+		l.waiting.Push(p.waiting.FrontKey(), *t, int64(t.total))
+	}
+	return l
 }
 
-// popPiece removes the piece t, which front has returned, and returns its entry for Pool.flying, the queue of transactions that are in
-// events. Only the last piece keeps the submitter's token and the bytes charged to the pool. The caller holds mu.
-func (p *Pool) popPiece(t transaction) transaction {
-	s, piece := &p.splitting, t.asPiece()
-	if from := p.waiting.Serve(int64(len(piece.Data))); piece.Number == 0 {
-		*s = splitting{next: t, from: from}
+// launchPiece adds the next piece of a command's lane to the flying queue, and reports whether there
+// was space for one. The command is at the front of p.waiting. The caller holds mu.
+func (p *Pool) launchPiece(front *transaction, s *space) bool {
+	l := p.laneOf(front)
+	if len(l.current.command) == 0 {
+		next, _ := l.waiting.Front()
+		l.current = *next
+		l.from = l.waiting.FrontKey()
+		l.waiting.Pop()
 	}
-	if piece.Last() {
-		p.waiting.Remove(s.from, func(w *transaction) bool { return &w.command[0] == &t.command[0] })
-		*s = splitting{}
-		return t
+
+	rest := &l.current
+	length := min(len(rest.command), replica.PieceSize)
+	if rest.form == fragments {
+		length = s.cut(length)
 	}
-	s.next.piece++
-	return transaction{command: t.command, split: true, piece: t.piece}
+
+	// A fixed piece that is too long for an empty payload is launched, and then sent in parts.
+	if length == 0 || s.used > 0 && replica.MaxSpanHead+length > s.free() {
+		return false
+	}
+
+	// Only the last piece has the submitter's token and the bytes charged to the pool.
+	if length == len(rest.command) {
+		p.flying.Push(*rest)
+		p.waiting.Serve(int64(rest.weight()))
+		p.waiting.RemoveFirst(l.from)
+		*rest = transaction{}
+		return true
+	}
+
+	p.flying.Push(transaction{
+		command: rest.command[:length],
+		large:   rest.large,
+		form:    rest.form,
+		offset:  rest.offset,
+		total:   rest.total,
+	})
+	p.waiting.Serve(int64(length))
+	rest.command = rest.command[length:]
+	rest.offset += int32(length)
+	return true
 }
 
-func (t *transaction) asPiece() replica.Piece { return replica.PieceOf(t.command, int(t.piece)) }
-
-// size returns an upper bound on the transaction's size in an event, without its header.
+// size returns an upper bound on a flying transaction's size in an event, without its header.
 func (t *transaction) size() int {
-	if t.split {
-		return replica.MaxPieceHead + len(t.asPiece().Data)
+	if t.form == whole {
+		return len(t.command)
 	}
-	return len(t.command)
+	return replica.MaxSpanHead + len(t.command)
 }
 
-func (t *transaction) appendTo(payload, header []byte) []byte {
-	if t.split {
-		piece := t.asPiece()
-		return event.AppendTransaction(payload, piece.AppendHead(header), piece.Data)
+// appendHead appends what comes between a flying transaction's header and t.command.
+func (t *transaction) appendHead(dst []byte) []byte {
+	switch t.form {
+	case fixedPieces:
+		piece := replica.Piece{Total: int(t.total), Number: int(t.offset) / replica.PieceSize}
+		return piece.Append(dst)
+	case fragments:
+		fragment := replica.Fragment{Span: replica.Span{Total: int(t.total), Offset: int(t.offset)}}
+		return fragment.Append(dst)
+	default:
+		return dst
 	}
-	return event.AppendTransaction(payload, header, t.command)
 }

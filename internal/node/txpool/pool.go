@@ -5,7 +5,6 @@ package txpool
 import (
 	crand "crypto/rand"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,26 +54,32 @@ type Pool struct {
 	bytes     int                         // size of all transactions in the pool, with overhead; guarded by mu
 	window    window                      // bounds the small transactions in flight; guarded by mu
 	bulk      bulkWindow                  // bounds the large transactions in flight; guarded by mu
-	splitting splitting                   // guarded by mu
+	fragments bool                        // commands are cut to fit the limit of Fill; guarded by mu
+	lanes     [replica.Lanes + 1]lane     // see laneOf; guarded by mu
+	parts     parts                       // guarded by mu
 	budget    budget                      // guarded by mu
 	salts     *rand.ChaCha8               // source of the transactions' salts; nil until Salt is called; guarded by mu
 }
 
-// transaction is a command in the pool.
+// transaction is a command in the pool, or a piece of one.
 type transaction struct {
 	command []byte
 	token   replica.Token // the submitter's tag, which is returned with the result
 	connect bool
 	end     bool          // it ends a connection
-	split   bool          // it is sent in pieces
-	piece   uint8         // the number of this piece
+	large   bool          // it counts in the bulkWindow
+	split   bool          // it is sent in pieces even if it fits into an event
+	form    form          // a waiting command that is not whole has entered a lane
+	offset  int32         // of a piece: where it begins in its command
+	total   int32         // of a piece: the length of its command
 	cost    int32         // the bytes that it has taken from Pool.room
 	work    int32         // extra bytes that it counts because it takes long to apply
 	since   time.Duration // when it was submitted
 	flown   time.Duration // when it was first put into an event
 }
 
-func (t *transaction) large() bool { return t.split || t.cost >= largeCost }
+// weight returns how many bytes a small transaction counts in the window.
+func (t *transaction) weight() int { return len(t.command) + transactionOverhead + int(t.work) }
 
 // New returns an empty pool with a capacity of the given bytes. It calls wake when a transaction can be put into an event.
 func New(bytes int, wake func()) *Pool {
@@ -94,7 +99,9 @@ func New(bytes int, wake func()) *Pool {
 func (p *Pool) Withdraw(from fair.Key, token replica.Token) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	t, ok := p.waiting.Remove(from, func(t *transaction) bool { return t.connect && t.token == token })
+	t, ok := p.waiting.Remove(from, func(t *transaction) bool {
+		return t.connect && t.token == token && t.form == whole
+	})
 	if ok {
 		p.bytes -= int(t.cost)
 		p.room.give(int64(t.cost))
@@ -117,7 +124,7 @@ func (p *Pool) waits() bool {
 		return p.waiting.Len() > 0 && !p.window.shut
 	}
 	t, _ := p.waiting.Front()
-	return t != nil && t.large() != p.bulk.shut()
+	return t != nil && t.large != p.bulk.shut()
 }
 
 // Waiting reports whether a transaction can be put into an event now.
@@ -139,72 +146,13 @@ func (p *Pool) News() bool {
 	return news && p.waits()
 }
 
-// Fill appends waiting transactions to payload, as long as it stays within limit bytes. An empty payload always gets at least one.
-// All transactions carry the incarnation (the number that identifies this start of the node) that was passed to the first call, even after
-// a change of members.
-func (p *Pool) Fill(payload []byte, incarnation uint64, limit int) []byte {
-	p.incarnation.CompareAndSwap(0, incarnation)
-	incarnation = p.incarnation.Load()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	payload = p.appendAnswer(payload, incarnation)
-	first, size, now := p.next, len(payload), time.Since(p.start)
-	for p.waits() {
-		again := p.next < p.flying.Len()
-		var t *transaction
-		if again {
-			t = p.flying.At(p.next)
-		} else {
-			t = p.front()
-		}
-		more := t.size() + replica.MaxHeader + 8
-		if size > 0 && size+more > limit {
-			break
-		}
-		size += more
-		if !again {
-			p.launch(t, now)
-		}
-		p.next++
-	}
-	payload = slices.Grow(payload, size-len(payload)) // allocate only the size needed, because the event keeps the whole array
-	var number []byte
-	for i := first; i < p.next; i++ {
-		header := replica.Header{Incarnation: incarnation, Number: p.first + uint64(i)}
-		number = header.Append(p.appendSalt(number[:0]))
-		t := p.flying.At(i)
-		payload = t.appendTo(payload, number)
-		if f, ok := t.token.Owner.(Follower); ok {
-			p.filled = append(p.filled, f)
-		}
-	}
-	return payload
-}
-
-// launch moves the transaction that front has returned to the flying queue. The caller holds mu.
-func (p *Pool) launch(t *transaction, now time.Duration) {
-	if t.split {
-		p.flying.Push(p.popPiece(*t))
-	} else {
-		p.flying.Push(*t)
-		p.waiting.Pop()
-	}
-	t = p.flying.At(p.flying.Len() - 1)
-	t.flown = now
-	if t.large() {
-		p.bulk.take(t.size(), now)
-	} else {
-		t.work /= int32(1 + min(p.bulk.shortest, time.Second)/workFlight)
-		p.window.take(int(t.cost + t.work))
-	}
-}
-
 // Resubmit queues all flying transactions for another event, because an event that carried some of them went stale
 // or was skipped.
 func (p *Pool) Resubmit() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.next = 0
+	p.parts.sent = p.parts.collected
 	p.budget.resubmit()
 	p.news = true
 }
@@ -231,27 +179,43 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		if !mine || r.Header.Number != p.first || p.flying.Len() == 0 {
 			continue
 		}
+		if r.Collected > 0 {
+			p.partApplied(r.Collected)
+			continue
+		}
+
 		t := p.flying.First()
 		r.Own, r.Token = true, t.token
 		p.bulk.observe(now - t.flown)
-		if t.large() {
+		if t.large {
 			p.bulk.give(t.size(), t.flown, now)
 		} else {
-			p.window.give(int(t.cost + t.work))
+			p.window.give(t.weight())
 		}
 		if t.cost > 0 { // of a split command, only the last piece has a cost
 			waits.Observe(now - t.since)
 			p.bytes -= int(t.cost)
 			freed.add(p.room, int64(t.cost))
 		}
-		p.flying.Pop()
-		p.first++
-		p.next = max(p.next-1, 0)
+		p.popFlying()
 	}
 	p.room.giveAll(freed)
 	opened := p.window.opens() || held && !p.bulk.shut()
 	p.news = p.news || opened && held
 	return opened
+}
+
+// popFlying removes the oldest flying transaction. The caller holds mu.
+func (p *Pool) popFlying() {
+	p.flying.Pop()
+	p.first++
+	p.parts.collected = 0
+
+	if p.next > 0 {
+		p.next--
+	} else {
+		p.parts.sent = 0 // an earlier copy was applied
+	}
 }
 
 // Idle tells the pool that the applier has nothing to do, so the window (the limit on the bytes in flight) may grow.
@@ -271,11 +235,12 @@ func (p *Pool) grow(by func(*window) bool) {
 	}
 }
 
-// Oldest returns the sequence number of the oldest transaction, which changes whenever one is applied. ok is false if the pool is empty.
+// Oldest returns a number for the oldest transaction, which grows whenever a transaction, a piece or a
+// part is applied. ok is false if the pool is empty.
 func (p *Pool) Oldest() (number uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.first, p.waiting.Len()+p.flying.Len() > 0
+	return p.first + p.parts.applied, p.waiting.Len()+p.flying.Len() > 0
 }
 
 // Latency returns how long transactions took from their submission until they were applied.

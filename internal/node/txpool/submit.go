@@ -115,6 +115,7 @@ func (p *Pool) Stop() { p.stopped.Store(true) }
 
 // add queues a transaction after the client's earlier ones, and wakes the node's consensus loop, which takes it with Fill.
 func (p *Pool) add(from fair.Key, t *transaction) {
+	t.large = t.cost >= largeCost
 	if f, ok := t.token.Owner.(Follower); ok {
 		f.Pooled()
 	}

@@ -59,6 +59,9 @@ func (q *Queue[T]) Front() (value *T, cost int64) {
 	return &r.value, r.cost
 }
 
+// FrontKey returns the client of the next request. There must be one.
+func (q *Queue[T]) FrontKey() Key { return q.root.leaf().key }
+
 // Pop removes the next request. There must be one.
 func (q *Queue[T]) Pop() {
 	f := q.advance()
@@ -68,12 +71,8 @@ func (q *Queue[T]) Pop() {
 	f.served(uint64(cost))
 }
 
-// Serve charges cost to the client of the next request, and returns that client. The request stays in the queue, which must not be empty.
-func (q *Queue[T]) Serve(cost int64) Key {
-	f := q.advance()
-	f.served(uint64(cost))
-	return f.key
-}
+// Serve charges cost to the client of the next request. The request stays in the queue, which must not be empty.
+func (q *Queue[T]) Serve(cost int64) { q.advance().served(uint64(cost)) }
 
 // advance returns the client to serve next, and advances the virtual time to the start of its request.
 func (q *Queue[T]) advance() *flow[T] {
@@ -120,12 +119,24 @@ func (q *Queue[T]) Remove(key Key, matches func(*T) bool) (value T, ok bool) {
 	if !ok {
 		return value, false
 	}
+	q.removed(f)
+	return value, true
+}
+
+// RemoveFirst removes the client's first request without charging it. There must be one.
+func (q *Queue[T]) RemoveFirst(key Key) {
+	f := q.clients[key]
+	f.requests.pop()
+	q.removed(f)
+}
+
+// removed updates the queue after a request of the client was removed.
+func (q *Queue[T]) removed(f *flow[T]) {
 	q.count--
 	for f.parent != nil && f.empty() {
 		f.parent.leave(f)
 		f = f.parent
 	}
-	return value, true
 }
 
 // client returns the client's node in the scheduler's tree, and creates it if necessary.

@@ -1,0 +1,60 @@
+package txpool
+
+import (
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/replica"
+)
+
+// parts tracks flying transactions that are sent again and no longer fit into an event. They cannot
+// become fragments with new numbers, since an earlier copy may still be applied. See replica.Part.
+type parts struct {
+	sent      int    // bytes of the transaction at Pool.next that are in events that are not stale
+	collected int    // bytes of the oldest flying transaction that the state machine has
+	applied   uint64 // how many parts were applied without completing their transaction
+}
+
+// nextPart returns how many bytes of the transaction at p.next to add as a part. The caller holds mu.
+func (p *Pool) nextPart(s *space) int {
+	if p.next == p.flying.Len() || !p.waits() {
+		return 0
+	}
+
+	t := p.flying.At(p.next)
+	if p.parts.sent == 0 && t.size() <= s.most() {
+		return 0 // the next event can take it whole
+	}
+	return s.cut(len(t.appendHead(nil)) + len(t.command) - p.parts.sent)
+}
+
+// appendPart appends the next bytes of the transaction at p.next. The caller holds mu.
+func (p *Pool) appendPart(payload []byte, length int) []byte {
+	t := p.flying.At(p.next)
+	head := t.appendHead(nil)
+	part := replica.Part{Span: replica.Span{Total: len(head) + len(t.command), Offset: p.parts.sent}}
+	end := part.Offset + length
+
+	// The head of a piece is shorter than leastCut, so the first part has all of it.
+	if part.Offset == 0 {
+		part.Data = head
+	}
+	data := t.command[max(part.Offset-len(head), 0) : end-len(head)]
+	payload = event.AppendTransaction(payload, part.Append(p.appendHeader(nil, p.next)), data)
+
+	p.parts.sent = end
+	if end == part.Total {
+		p.follow(t)
+		p.parts.sent = 0
+		p.next++
+	}
+	return payload
+}
+
+// partApplied records how many bytes the state machine has of the oldest flying transaction. The
+// caller holds mu.
+func (p *Pool) partApplied(collected int) {
+	p.parts.applied++
+	p.parts.collected = collected
+	if p.next == 0 {
+		p.parts.sent = max(p.parts.sent, collected)
+	}
+}

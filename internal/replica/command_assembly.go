@@ -1,0 +1,108 @@
+package replica
+
+import "encoding/binary"
+
+// partLane is the index of the assembly for a member's parts. It follows those for its fragments.
+const partLane = Lanes
+
+// assembly collects the fragments or the parts of one command.
+type assembly struct {
+	member  int
+	lane    int
+	command []byte // allocated at its full length; nil while the assembly is empty
+	filled  int    // how many bytes have arrived
+	records []*assemblyRecord
+}
+
+// assemblyRecord stores PieceSize bytes of an assembly, or its last bytes. However the command was
+// cut, it has few records, and only the last one is hashed again.
+type assemblyRecord struct {
+	recordState
+	of     *assembly
+	offset int
+}
+
+// begin replaces the assembly's command by one of the given length, of which nothing has arrived.
+func (a *assembly) begin(m *Machine, length int) {
+	a.drop(m)
+	m.meter.count(length/8, bytePrice) // clearing memory is faster than copying it
+	a.command = make([]byte, length)
+}
+
+// add appends bytes, which must fit.
+func (a *assembly) add(m *Machine, data []byte) {
+	first := a.filled / PieceSize
+	m.meter.countRehash(a.filled % PieceSize)
+	a.filled += copy(a.command[a.filled:], data)
+
+	for offset := len(a.records) * PieceSize; offset < a.filled; offset += PieceSize {
+		a.records = append(a.records, &assemblyRecord{of: a, offset: offset})
+	}
+	for _, r := range a.records[first:] {
+		m.changes.touch(r)
+	}
+}
+
+func (a *assembly) drop(m *Machine) {
+	for _, r := range a.records {
+		m.changes.drop(r)
+	}
+	*a = assembly{member: a.member, lane: a.lane}
+}
+
+// holdsPublish reports whether the command is a Publish without instructions.
+func (a *assembly) holdsPublish() bool {
+	return a.filled > 0 && (a.command[0] == kindPublish || a.command[0] == kindPublishOnce)
+}
+
+// dropAssemblies discards the unfinished commands of a member that has restarted or left.
+func (m *Machine) dropAssemblies(n *node) {
+	for lane := range n.assemblies {
+		n.assemblies[lane].drop(m)
+	}
+}
+
+// dropPublishFragments discards the unfinished messages of a member whose connections have ended. If
+// it was only declared dead, it may still complete its other commands and its parts.
+func (m *Machine) dropPublishFragments(n *node) {
+	for lane := range Lanes {
+		if a := &n.assemblies[lane]; a.holdsPublish() {
+			a.drop(m)
+		}
+	}
+}
+
+func (r *assemblyRecord) appendKey(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint64(append(dst, recordAssembly), uint64(r.of.member))
+	return binary.BigEndian.AppendUint64(append(dst, byte(r.of.lane)), uint64(r.offset))
+}
+
+func (r *assemblyRecord) appendValue(dst []byte) []byte {
+	a := r.of
+	end := min(r.offset+PieceSize, a.filled)
+	span := Span{Total: len(a.command), Offset: r.offset, Data: a.command[r.offset:end]}
+	return span.append(appendNumbers(dst, uint64(a.member), uint64(a.lane)))
+}
+
+func (l *loader) assembly() record {
+	member := l.node()
+	lane := l.count(partLane)
+	span := l.span()
+	l.check(lane == partLane || lane == LaneOf(span.Total), "an unfinished command is in the wrong lane")
+	if !l.check(span.end() < span.Total, "a complete command is stored instead of applied") {
+		return nil
+	}
+
+	a := &l.machine.members.nodes[member].assemblies[lane]
+	if a.filled == 0 {
+		a.begin(l.machine, span.Total)
+	}
+	follows := span.Total == len(a.command) && span.Offset == a.filled
+	if !l.check(follows, "bytes of an unfinished command are stored without the previous ones") {
+		return nil
+	}
+
+	// A span that is not exactly one record fails the check of the canonical encoding.
+	a.add(l.machine, span.Data)
+	return a.records[len(a.records)-1]
+}
