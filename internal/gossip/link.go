@@ -2,9 +2,12 @@ package gossip
 
 import (
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
 )
 
 // The application error codes with which a connection is closed; docs/internals/wire.md lists them for other
@@ -30,6 +33,8 @@ type link struct {
 	instance   uint64 // identifies the peer's process
 	generation uint64 // the dialler's connection counter, from its hello
 	dialler    int    // 0 if this node dialled; else peer.rank, which is negative if the peer sorts before this node
+
+	readingSince atomic.Int64 // when the current message began to arrive, in ns after since; 0: there is none
 }
 
 // beats reports whether l replaces old, another connection with the same peer. Both ends come to the same result, in whatever order they
@@ -73,12 +78,26 @@ func closedWith(err error, code quic.ApplicationErrorCode) bool {
 	return errors.Is(err, &quic.ApplicationError{Remote: true, ErrorCode: code})
 }
 
-// Delay returns half of the shortest round trip to a peer, and whether the peer is connected.
-func (v *View) Delay(peer int) (time.Duration, bool) {
-	if p := v.peer(peer); p != nil {
-		if l := p.currentLink(); l != nil {
-			return l.conn.ConnectionStats().MinRTT / 2, true
-		}
+// Link returns the measurements of the connection to a peer, and whether there is one.
+func (v *View) Link(peer int) (measured driver.Link, connected bool) {
+	p := v.peer(peer)
+	if p == nil {
+		return measured, false
 	}
-	return 0, false
+	l := p.currentLink()
+	if l == nil {
+		return measured, false
+	}
+
+	s := l.conn.ConnectionStats()
+	measured = driver.Link{
+		RoundTrip: int64(s.MinRTT),
+		Queue:     int64(max(0, max(s.SmoothedRTT, s.LatestRTT)-s.MinRTT)),
+		Received:  s.BytesReceived,
+		Replies:   l.protocol >= 5,
+	}
+	if since := l.readingSince.Load(); since != 0 {
+		measured.Reading = max(1, int64(time.Since(l.since))-since)
+	}
+	return measured, true
 }

@@ -23,7 +23,7 @@ const (
 	directSize = 2 << 10
 	// directTotal limits the bytes that Send writes itself in a row. QUIC buffers them up to a window that the peer chooses, whereas
 	// the next queued message waits until that buffer is empty.
-	directTotal = 1 << 20
+	directTotal = 32 << 10
 )
 
 // ending is how a link ended. peer.dial chooses its next pause by it.
@@ -80,7 +80,7 @@ func (p *peer) begin() (*link, *queue) {
 	}
 	p.queue, p.changed = newQueue(p.t.cfg.QueueMessages, p.t.cfg.QueueBytes), time.Now()
 	l := p.link
-	p.queue.noOutlines = l.protocol < 4
+	p.queue.protocol = l.protocol
 	p.queue.direct = func(o *outgoing) bool { return p.tryWrite(l, o) }
 	return l, p.queue
 }
@@ -100,7 +100,7 @@ func (p *peer) end(l *link) {
 func (p *peer) receive(l *link) error {
 	r := bufio.NewReaderSize(l.stream, readBuffer)
 	for {
-		frame, err := readFrame(r, event.MaxMessage)
+		frame, err := l.readMessage(r)
 		if err != nil {
 			return err
 		}
@@ -122,6 +122,19 @@ func (p *peer) receive(l *link) error {
 			return &breachError{err}
 		}
 	}
+}
+
+// readMessage reads the frame of the next message, and records since when it has been arriving.
+func (l *link) readMessage(r *bufio.Reader) ([]byte, error) {
+	if r.Buffered() == 0 {
+		l.readingSince.Store(0)
+	}
+	if _, err := r.Peek(1); err != nil {
+		return nil, err
+	}
+
+	l.readingSince.Store(int64(max(1, time.Since(l.since))))
+	return readFrame(r, event.MaxMessage)
 }
 
 // breachError is the handler's reason for rejecting a message that no correct peer sends.

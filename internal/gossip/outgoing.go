@@ -3,6 +3,7 @@ package gossip
 import (
 	"encoding/binary"
 	"sync"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/container"
@@ -15,6 +16,7 @@ type outgoing struct {
 	epoch   uint64
 	size    int    // upper bound of the frame's length
 	frame   []byte // the encoded message; nil until it is needed
+	queued  time.Time
 }
 
 func newOutgoing(m *event.Message, epoch uint64) *outgoing {
@@ -35,7 +37,7 @@ const (
 	longVarint  = 10 // size of any 64-bit number
 	idSize      = 32
 	tipSize     = shortVarint + longVarint + idSize
-	parentSize  = shortVarint + 2*longVarint + idSize
+	parentSize  = 1 + shortVarint + 2*longVarint + idSize
 	voteSize    = shortVarint + longVarint + 32 + 64
 	eventSize   = 1 + shortVarint + 2*longVarint + shortVarint + 8 + 1 + 32 + 64 + 5 // an event without its parents and payload
 )
@@ -43,6 +45,7 @@ const (
 // frameSize returns an upper bound of the frame's length without encoding the message.
 func frameSize(m *event.Message) int {
 	size := frameHeader + epochSize + 1 + 4*shortVarint + len(m.Tips)*tipSize + len(m.Want)*idSize + len(m.Votes)*voteSize
+	size += 2 * longVarint // limit and capacity
 	for _, e := range m.Events {
 		size += eventSize + len(e.Parents)*parentSize + len(e.Payload)
 	}
@@ -70,10 +73,14 @@ func (p *peer) writeLong(l *link, o *outgoing) error {
 	return nil
 }
 
+// longestQueue is how long a message may wait in a queue. A peer that is further behind does better to
+// ask for what it needs, which may be a checkpoint.
+const longestQueue = 15 * time.Second
+
 // queue holds the messages to be sent to one peer on one connection.
 type queue struct {
 	maxMessages, maxBytes int
-	noOutlines            bool // the peer's program is too old for outlines of events
+	protocol              int // version of foxmq-gossip
 
 	ready pace.Signal // raised when there may be messages
 	// direct, if not nil, writes a message without waiting, or returns false. That saves waking the sending goroutine.
@@ -99,7 +106,11 @@ func (q *queue) push(o *outgoing) (dropped int) {
 		q.written += o.size
 		return 0
 	}
-	if waiting := q.items.Len(); waiting == q.maxMessages || q.bytes+o.size > q.maxBytes {
+
+	o.queued = time.Now()
+	waiting := q.items.Len()
+	overdue := waiting > 0 && o.queued.Sub((*q.items.First()).queued) > longestQueue
+	if overdue || waiting == q.maxMessages || q.bytes+o.size > q.maxBytes {
 		q.items, q.bytes = container.FIFO[*outgoing]{}, 0
 		return waiting + 1
 	}

@@ -223,11 +223,7 @@ func (p *peer) push(o *outgoing) bool {
 	if q == nil {
 		return false
 	}
-	if o.message.Outlines && q.noOutlines {
-		whole := *o.message
-		whole.Outlines = false
-		o = newOutgoing(&whole, o.epoch)
-	}
+	o.message = inProtocol(o.message, q.protocol)
 	dropped := q.push(o)
 	if dropped > 0 {
 		p.overflows.Add(1)

@@ -6,18 +6,21 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"go.uber.org/zap"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
 )
 
 // ALPN names of the supported protocols. Programs with protocol 3 support machine levels (versions of the replicated state machine) above
-// the first. Protocol 4 adds outlines of events.
+// the first. Protocol 4 adds outlines of events, and protocol 5 replies of a limited size.
 const (
 	protocol2 = "foxmq-gossip/2"
 	protocol3 = "foxmq-gossip/3"
 	protocol4 = "foxmq-gossip/4"
+	protocol5 = "foxmq-gossip/5"
 )
 
 // protocols lists the supported ALPN names, the preferred one first.
-var protocols = []string{protocol4, protocol3, protocol2}
+var protocols = []string{protocol5, protocol4, protocol3, protocol2}
 
 // tooOld is the log message about a peer whose FoxMQ release does not support the cluster's machine level.
 const tooOld = "peer's program is too old for this cluster; replace it"
@@ -25,7 +28,7 @@ const tooOld = "peer's program is too old for this cluster; replace it"
 // offered returns the ALPN names that this node now accepts in a TLS handshake.
 func (t *Transport) offered() []string {
 	if t.raised.Load() {
-		return protocols[:2]
+		return protocols[:len(protocols)-1]
 	}
 	return protocols
 }
@@ -49,7 +52,19 @@ var outdated = &refusal{codeRefused, "the cluster needs a newer program"}
 func (t *Transport) isTooOld(l *link) bool { return t.raised.Load() && l.protocol < 3 }
 
 func protocolOf(conn *quic.Conn) int {
-	return 4 - slices.Index(protocols, conn.ConnectionState().TLS.NegotiatedProtocol)
+	return 5 - slices.Index(protocols, conn.ConnectionState().TLS.NegotiatedProtocol)
+}
+
+// inProtocol returns a message without the parts that an older protocol lacks.
+func inProtocol(m *event.Message, protocol int) *event.Message {
+	if protocol >= 5 {
+		return m
+	}
+
+	older := *m
+	older.Limit, older.Capacity, older.Reply, older.NoPush = 0, 0, false, false
+	older.Outlines = m.Outlines && protocol >= 4
+	return &older
 }
 
 // noticeOutdated logs that a node is about to be refused because it only has the old protocol. The node has not proved its key yet, so the

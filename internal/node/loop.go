@@ -81,6 +81,7 @@ func (l *loop) config() driver.Config {
 		Sign:      n.sign,
 		Coin:      coin,
 		Ahead:     n.cfg.Clock.Ahead,
+		Link:      l.links(),
 		Engine:    consensus.Config{SnapshotEvery: snapshotEvery, Alone: true},
 		Policy:    n.cfg.Policy,
 		Limits:    n.cfg.Limits,
@@ -252,15 +253,15 @@ func (l *loop) reportStarved() {
 	}
 }
 
-// send gives messages to the transport, and returns the peers to which one was lost. It sends nothing while the node fetches a
-// checkpoint or a log (loop.mute).
+// send gives messages to the transport, and returns the peers to which one was lost. While the node fetches a
+// checkpoint or a log (loop.mute), it sends only reports.
 func (l *loop) send(messages []driver.Send) (lost []int) {
 	if !l.node.member() {
 		return nil
 	}
 	if l.mute() {
 		l.silent = true
-		return nil
+		messages = mutedReports(messages)
 	}
 	for _, s := range messages {
 		if !l.transport.Send(s.To, s.Message) {
@@ -268,6 +269,19 @@ func (l *loop) send(messages []driver.Send) (lost []int) {
 		}
 	}
 	return lost
+}
+
+// mutedReports returns the reports among the messages, changed so that peers push no events. They tell
+// the peers how many rounds this node can take.
+func mutedReports(messages []driver.Send) (reports []driver.Send) {
+	for _, s := range messages {
+		if s.Message.IsReport() && !s.Message.Answer {
+			report := *s.Message
+			report.NoPush = true
+			reports = append(reports, driver.Send{To: s.To, Message: &report})
+		}
+	}
+	return reports
 }
 
 // resendDropped resynchronizes the peers for which the transport dropped votes.

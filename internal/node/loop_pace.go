@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/util/cores"
 )
@@ -42,22 +43,34 @@ const (
 	delaysEvery = int64(100 * time.Millisecond)
 )
 
-// delayer is a Transport that measures the delays to the peers.
-type delayer interface {
-	Delay(peer int) (delay time.Duration, connected bool)
+// measurer is a Transport that measures its connections.
+type measurer interface {
+	Link(peer int) (measured driver.Link, connected bool)
+}
+
+// links returns the value of driver.Config.Link.
+func (l *loop) links() func(peer int) driver.Link {
+	peers, ok := l.transport.(measurer)
+	if !ok {
+		return nil
+	}
+	return func(peer int) driver.Link {
+		measured, _ := peers.Link(peer)
+		return measured
+	}
 }
 
 // watchDelays has the driver make events in round-robin order while that suits the network.
 func (l *loop) watchDelays(now int64) {
-	peers, ok := l.transport.(delayer)
+	peers, ok := l.transport.(measurer)
 	if !ok || now >= l.delaysChecked && now < l.delaysChecked+delaysEvery {
 		return
 	}
 	l.delaysChecked = now
 	var delays []time.Duration
 	for peer := range l.node.peers {
-		if delay, connected := peers.Delay(peer); connected {
-			delays = append(delays, delay)
+		if link, connected := peers.Link(peer); connected {
+			delays = append(delays, time.Duration(link.RoundTrip/2))
 		}
 	}
 	l.driver.SetRoundRobinWait(0)

@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -15,14 +16,25 @@ import (
 func (d *Driver) answer(peer int, m *event.Message) {
 	unknown := d.unknownChains(peer, m.Tips)
 	list := d.eventsToAnswer(peer, m)
-	part := d.fitMessage(list)
+	limit := min(cmp.Or(m.Limit, event.MaxMessage), d.limits.MessageBytes)
+	part := d.fitMessage(list, limit)
 	if len(part) < len(list) && (mayHaveSome(m.Tips, unknown, part) || part[0].handed.has(peer)) {
 		slices.SortFunc(list, d.byNeed)
-		part = d.fitMessage(list)
+		part = d.fitMessage(list, limit)
 		slices.SortFunc(part, byIndex)
 	}
 	d.recordAnswer(peer, part)
-	d.sendEvents(peer, part)
+	if m.Limit == 0 { // the peer's program knows no replies
+		d.sendEvents(peer, part)
+		return
+	}
+
+	reply := &event.Message{Reply: true}
+	for _, v := range part {
+		reply.Events = append(reply.Events, v.event)
+		d.noteSent(v, peer)
+	}
+	d.send(peer, reply)
 }
 
 // eventsToAnswer returns the requested events and those ancestors that the peer is not known to have and was not sent recently,
@@ -91,12 +103,13 @@ func (d *Driver) byNeed(a, b *vertex) int {
 	return byIndex(b, a)
 }
 
-// fitMessage returns the longest prefix of the list that fits into one message. The first event is included however large it is.
-func (d *Driver) fitMessage(list []*vertex) []*vertex {
+// fitMessage returns the longest prefix of the list that fits into one message of limit bytes.
+// The first event is included however large it is.
+func (d *Driver) fitMessage(list []*vertex, limit int) []*vertex {
 	size := 0
 	for i, v := range list {
 		size += sizeOf(v.event)
-		if i >= d.limits.MessageEvents || i > 0 && size > d.limits.MessageBytes {
+		if i >= d.limits.MessageEvents || i > 0 && size > limit {
 			return list[:i]
 		}
 	}

@@ -52,7 +52,7 @@ func (d *Driver) observe() {
 	}
 	b.answeredAt = since(b.answeredAt, answered >= need, d.time)
 	b.enough = since(b.enough, met >= need, d.time)
-	giveUp := max(b.answeredAt, d.decidedAt) + bootTimeout
+	giveUp := d.lastProgress(b.answeredAt) + bootTimeout
 	b.lost = met < need && b.answeredAt > 0 && d.time >= giveUp
 	start := max(b.enough+d.startDelay(answered, met), d.ownEventsDeadline(met))
 	if met < answered { // only a peer's first answer counts, so that no peer can delay the start for long

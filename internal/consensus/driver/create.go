@@ -2,7 +2,6 @@ package driver
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus"
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -35,7 +34,11 @@ type creator struct {
 	minAverage    int64           // minimum average interval between own events of any kind, in ns
 	interval      int64           // interval before an own event that is not urgent, in ns; see Policy.MinInterval
 	pace          int64           // lower bound on interval, set by SetPace
-	err           error           // why the last own event could not be created, nil if it was
+	pause         int64           // average ns between own events that a late peer needs
+	paused        int64           // see chargePause
+	pausedAt      int64
+	pausedFrom    uint64
+	err           error // why the last own event could not be created, nil if it was
 }
 
 // plan describes an own event to be created.
@@ -76,7 +79,7 @@ func (d *Driver) plan() (plan, bool) {
 	if d.time < d.earliestCreation() {
 		return plan{}, false
 	}
-	payload, work := d.cfg.Source.Waiting(), d.window.unorderedEvents > 0
+	payload, work := d.wantsEvent(), d.window.unorderedEvents > 0
 	due := d.time >= c.last+d.spacing()
 	if !payload && !work || !due && (!work || !c.changed) {
 		return plan{}, false
@@ -106,7 +109,7 @@ func (d *Driver) plan() (plan, bool) {
 //     heals, nodes that have all reached the limit would wait for each other for ever.
 func (d *Driver) capped() bool {
 	limit := uint64(d.policy.MaxUnechoed)
-	if d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median && d.cfg.Source.Waiting() { // a round takes two delays
+	if d.decidedAt > d.idleAt && d.time < d.decidedAt+4*d.creator.median && d.hasPayload() { // a round takes two delays
 		limit *= 3 // a busy member needs about nine events in a round trip, or later transactions overtake its own
 	}
 	return d.window.unorderedEvents > 0 && d.creator.unseen.count()+1 < d.quorum && d.unechoed() >= limit
@@ -114,18 +117,7 @@ func (d *Driver) capped() bool {
 
 // unechoed counts the own events after the last one that a supermajority, this node included, has echoed.
 func (d *Driver) unechoed() uint64 {
-	echoes := make([]uint64, 0, usualMembers)
-	for p := range d.peers {
-		if p != d.self {
-			echoes = append(echoes, d.peers[p].echo)
-		}
-	}
-	slices.Sort(echoes)
-	echoed := d.creator.seq
-	if others := d.quorum - 1; others > 0 {
-		echoed = min(echoed, echoes[len(echoes)-others])
-	}
-	return d.creator.seq - echoed
+	return d.creator.seq - d.byQuorum(func(p *peer) uint64 { return p.echo })
 }
 
 // otherParents returns the tips (newest events of other creators) that are not parents of an earlier own event, at most one of each
@@ -242,6 +234,8 @@ func (d *Driver) makeEvent(p plan) bool {
 		c.echoRound = max(c.echoRound, p.preview.Round)
 	}
 	c.unseen, c.unseenMatters = members{}, false
+	d.chargePause()
+	d.launch(e)
 	c.own, c.ownEvent = d.insert(e), e
 	c.own.mine = true
 	d.push(c.own)
@@ -266,8 +260,8 @@ func (d *Driver) compose(others []*vertex) *event.Event {
 		learned = max(learned, o.learned)
 		e.BirthRound = max(e.BirthRound, o.event.BirthRound)
 	}
-	if d.cfg.Source.Waiting() {
-		e.Payload = d.cfg.Source.Fill(nil, Incarnation(d.cfg.Epoch, c.first), d.policy.MaxPayload)
+	if d.hasPayload() {
+		e.Payload = d.cfg.Source.Fill(nil, Incarnation(d.cfg.Epoch, c.first), d.payloadLimit())
 		learned = max(learned, c.submitted)
 	}
 	if d.cfg.Ahead != nil {
@@ -306,7 +300,7 @@ func (d *Driver) createDue() int64 {
 		return max(d.earliestCreation(), c.lingerTill)
 	case d.capped():
 		return never
-	case d.cfg.Source.Waiting(), work && c.unseen != members{} && len(d.otherParents()) > 0:
+	case d.wantsEvent(), work && c.unseen != members{} && len(d.otherParents()) > 0:
 		return max(c.last+d.spacing(), d.earliestCreation(), c.lingerTill)
 	}
 	return never

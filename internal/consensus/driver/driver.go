@@ -72,6 +72,8 @@ type Config struct {
 	// Ahead returns how many ns to add to this node's clock for the times of own events, so that they can follow the
 	// cluster's time without a clock step. The result must never decrease. Nil means 0.
 	Ahead func() int64
+	// Link returns the transport's measurements of a connected peer. If it is nil, there are none.
+	Link func(peer int) Link
 
 	Engine   consensus.Config // the driver sets Engine.Members
 	Policy   Policy
@@ -102,9 +104,10 @@ type Policy struct {
 	// it is 0.45 times the measured one-way delay; Driver.spacing then adapts it to what the event carries. Defaults 500 µs and 40 ms.
 	MinInterval, MaxInterval int64
 	// Own events are on average at least a twelfth of the slowest connected peer's delay apart, so that this peer can keep up.
-	// MaxAverageInterval is the upper limit of that interval, in ns; default 40 ms.
+	// MaxAverageInterval is the upper limit of that interval, and of the pause for a late peer
+	// (pause.go), in ns; default 40 ms.
 	MaxAverageInterval int64
-	// MaxPayload is the limit passed to Source.Fill, in bytes; default 1 MiB.
+	// MaxPayload is the highest limit passed to Source.Fill, in bytes; default 1 MiB.
 	MaxPayload int
 	// MaxUnechoed is how many own events may follow the last one that a supermajority has echoed, that is, used as an ancestor
 	// of their events; default 4. Driver.capped has the exceptions.
@@ -201,7 +204,7 @@ func (l Limits) withDefaults() Limits {
 	l.CreatorEvents = cmp.Or(l.CreatorEvents, defaultCreatorEvents)
 	l.KeptEvents = cmp.Or(l.KeptEvents, defaultKeptEvents)
 	l.KeptBytes = cmp.Or(l.KeptBytes, defaultKeptBytes)
-	l.MessageEvents = min(cmp.Or(l.MessageEvents, defaultMessageEvents), event.MaxMessageEvents)
+	l.MessageEvents = min(cmp.Or(l.MessageEvents, defaultMessageEvents), event.MaxReplyEvents)
 	l.MessageBytes = cmp.Or(l.MessageBytes, defaultMessageBytes)
 	return l
 }
@@ -253,6 +256,10 @@ type Driver struct {
 	double      Double // the first such event that is known to come from another running process
 	keyInUse    bool   // another process has proved possession of this node's key
 
+	uplink   uplink
+	downlink downlink
+	payload  meter // of all inserted events
+
 	creator    creator
 	roundRobin roundRobin
 	boot       boot
@@ -280,6 +287,7 @@ func newDriver(cfg Config, engine *consensus.Engine) *Driver {
 		wants:   wants{byID: make(map[event.ID]*want), due: never},
 		ahead:   make([]uint64, cfg.Members),
 		empty:   cfg.Durable,
+		uplink:  uplink{limit: firstInFlight},
 	}
 	d.window = newWindow(cfg.Members, &d.limits)
 	d.waiting = newWaiting(cfg.Members, &d.limits)
@@ -297,7 +305,12 @@ func newDriver(cfg Config, engine *consensus.Engine) *Driver {
 
 // setTime updates the driver's time. Every method that gets a time calls it first.
 func (d *Driver) setTime(now int64) {
-	d.time += max(0, now-d.wall)
+	passed := max(0, now-d.wall)
+	if d.uplink.full() {
+		d.uplink.fullFor += passed
+	}
+
+	d.time += passed
 	d.wall = now
 	if d.window.unorderedEvents == 0 {
 		d.idleAt = d.time
@@ -308,6 +321,7 @@ func (d *Driver) setTime(now int64) {
 func (d *Driver) Connected(peer int, now int64) {
 	d.setTime(now)
 	d.peers[peer].connected = true
+	d.peers[peer].connection = connection{late: lateness{missed: d.creator.seq, at: d.time}}
 	d.setIntervals()
 	d.window.unmark(peer, false)
 	d.restartStrandedTimer(peer)
@@ -322,6 +336,8 @@ func (d *Driver) Disconnected(peer int) {
 	d.peers[peer].connected = false
 	d.peers[peer].empty = false // the peer must report again that it has no events
 	d.peers[peer].out = nil
+	d.peers[peer].connection = connection{}
+	d.setPause()
 	d.wants.due = min(d.wants.due, d.time) // another peer may be asked in its place
 	d.setIntervals()
 }
@@ -331,14 +347,21 @@ func (d *Driver) Lost(peer int, now int64) {
 	d.setTime(now)
 	d.window.unmark(peer, false)
 	d.sendTips(peer)
+
+	// A request or a reply may have been among the messages.
+	d.closeRequest(peer)
+	if d.peers[peer].link.Replies {
+		d.send(peer, &event.Message{Reply: true})
+	}
 }
 
 // Receive processes a message from a peer. The caller must have verified the signatures of its events. The driver keeps
 // references to the events, but not to the message.
 func (d *Driver) Receive(from int, m *event.Message, now int64) {
 	d.setTime(now)
-	if m.Boot || m.Answer || len(m.Tips) > 0 && len(m.Want) == 0 { // m.Boot is not set in requests, though they have tips
+	if m.IsReport() {
 		d.recordBoot(from, m.Boot)
+		d.confirmTips(from, m)
 	}
 	d.recordFounding(from, m)
 	if m.Outlines {
@@ -346,7 +369,7 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 			d.receiveOutline(from, o)
 		}
 	} else {
-		d.receiveEvents(from, m.Events)
+		d.receiveEvents(from, m)
 	}
 	if len(m.Tips) > 0 || m.Answer {
 		d.receiveTips(from, m)
@@ -355,9 +378,10 @@ func (d *Driver) Receive(from int, m *event.Message, now int64) {
 		d.answer(from, m)
 	}
 	if m.Boot && !m.Answer {
-		tips := d.window.allTips()
-		d.peers[from].handed += uint64(len(tips) * tipSize)
-		d.send(from, &event.Message{Tips: tips, Answer: true, Boot: !d.boot.active})
+		answer := d.tipsFor(from)
+		answer.Answer = true
+		d.peers[from].handed += uint64(len(answer.Tips) * tipSize)
+		d.send(from, answer)
 	}
 	d.afterInput()
 }

@@ -41,6 +41,19 @@ type peer struct {
 	out             []*event.Message // messages to send; events may still be added to the last one
 	outEvents       int              // number of events in the last message
 	outBytes        int              // approximate size of the last message
+	confirmed       uint64           // like echo, but the peer's tips count too
+
+	connection
+}
+
+// connection is the knowledge of a peer that ends with the connection to it.
+type connection struct {
+	link     Link
+	received meter
+	late     lateness
+	request  request
+	passed   uint64 // the peer's own events up to this sequence number have arrived, or will not come unasked
+	noPush   bool   // it wants events only on request
 }
 
 // send adds a message to the next Ready.
@@ -92,7 +105,7 @@ func (d *Driver) wasSent(v *vertex, to int) bool {
 // push sends an own event to every peer, preceded by those of its ancestors that the peer may have missed.
 func (d *Driver) push(own *vertex) {
 	for p := range d.peers {
-		if p == d.self || !d.peers[p].connected {
+		if p == d.self || !d.peers[p].connected || d.peers[p].noPush {
 			continue
 		}
 		if missed := d.missedBy(p, own); len(missed) > 0 || !d.takesOutline(p, own.event) {
@@ -172,10 +185,11 @@ func (d *Driver) receiveTips(from int, m *event.Message) {
 			p.ownTips = append(p.ownTips, t)
 			d.boot.reported = t.ID
 		}
+		d.notePassed(from, t.Creator, t.Seq)
 		if v := d.window.byID[t.ID]; v != nil {
 			d.window.mark(v, from)
 		} else if !d.has(t.ID) {
-			d.want(t.ID, from, true)
+			d.want(t, from, true)
 		}
 	}
 }
@@ -184,7 +198,7 @@ func (d *Driver) receiveTips(from int, m *event.Message) {
 func (d *Driver) sendTips(to int) {
 	p := &d.peers[to]
 	p.tipsSentAt, p.tipsSentChanges = d.time, d.changes
-	d.send(to, &event.Message{Tips: d.window.allTips(), Boot: !d.boot.active})
+	d.send(to, d.tipsFor(to))
 }
 
 // tipsDue returns when to send tips to the peer next, in the driver's own time.
@@ -206,6 +220,7 @@ func (d *Driver) echo(peer int, own uint64) {
 	if peer != d.self {
 		d.peers[peer].echo = max(d.peers[peer].echo, own)
 		d.measure(peer, own)
+		d.confirm(peer, d.peers[peer].echo)
 	}
 }
 
@@ -215,6 +230,7 @@ func (d *Driver) echoLate(e *event.Event) {
 	for i := range e.Parents {
 		if p := &e.Parents[i]; p.Creator == d.self && e.Creator != d.self {
 			d.measure(e.Creator, p.Seq)
+			d.confirm(e.Creator, p.Seq)
 		}
 	}
 }

@@ -13,14 +13,14 @@ type arrival struct {
 	from  int
 }
 
-func (d *Driver) receiveEvents(from int, events []*event.Event) {
+func (d *Driver) receiveEvents(from int, m *event.Message) {
 	before := d.changes
-	d.detectLostEvents(events)
-	d.recordAnswered(from, events)
-	for _, e := range events {
+	d.detectLostEvents(m.Events)
+	mayGoOn := d.recordAnswered(from, m)
+	for _, e := range m.Events {
 		d.receiveEvent(from, e)
 	}
-	if d.changes > before && d.isLongAnswer(events) {
+	if d.changes > before && mayGoOn {
 		d.requestRest(from)
 	}
 	d.fillInOutlines()
@@ -37,6 +37,7 @@ func (d *Driver) receiveEvent(from int, e *event.Event) {
 	if e.Creator == from {
 		d.peers[from].latest = e.AsParent()
 	}
+	d.notePassed(from, e.Creator, e.Seq)
 	id := e.ID()
 	switch v := d.window.byID[id]; {
 	case v != nil:
@@ -73,7 +74,7 @@ func (d *Driver) enqueue(a arrival) {
 		d.recordDropped(e)
 	}
 	if d.waiting.byID[a.event.ID()] != nil {
-		d.wantAll(missing, a.from)
+		d.wantParents(a.event, a.from)
 	}
 }
 
@@ -82,7 +83,7 @@ func (d *Driver) enqueue(a arrival) {
 func (d *Driver) recordDropped(e *event.Event) {
 	d.dropped++
 	if children := d.waiting.children[e.ID()]; len(children) > 0 {
-		d.want(e.ID(), children[0].from, false)
+		d.want(tipOf(e), children[0].from, false)
 	}
 }
 

@@ -38,6 +38,7 @@ func (d *Driver) receiveOutline(from int, e *event.Event) {
 		d.dropped++
 		return
 	}
+	d.notePassed(from, e.Creator, e.Seq)
 	if d.has(e.ID()) {
 		d.dropResigned(e)
 	}
@@ -47,7 +48,7 @@ func (d *Driver) receiveOutline(from int, e *event.Event) {
 		d.dropped++
 	}
 	if d.fillInOutlines(); !d.has(e.ID()) {
-		d.want(e.ID(), from, true)
+		d.want(tipOf(e), from, true)
 	}
 }
 

@@ -80,7 +80,7 @@ func (d *Driver) earliestCreation() int64 {
 	if c.undecided > maxUndecided {
 		at = max(at, c.last+min((c.last-max(d.decidedAt, d.idleAt))/16, maxSlowInterval))
 	}
-	return at
+	return max(at, d.pauseEnd(), d.blockedTill())
 }
 
 const (
@@ -132,7 +132,7 @@ func (d *Driver) spacing() int64 {
 	interval := c.interval
 	switch {
 	case c.err != nil, len(d.peers) == 1: // signing is tried again, or a lone node collects a batch
-	case d.cfg.Source.Waiting(): // a busy member's transactions would be overtaken by later ones of members that send at once
+	case d.hasPayload(): // a busy member's transactions would be overtaken by later ones of members that send at once
 		interval /= 2
 	case !c.unseenMatters: // there are neither transactions nor witnesses to pass on, and an urgent event usually comes first
 		interval += interval / 3

@@ -29,7 +29,8 @@ const (
 
 // want is a missing event that this node has to request.
 type want struct {
-	id    event.ID
+	event.Tip // the event, as the peer that reported it has described it
+
 	from  int   // the peer that reported the event
 	tip   bool  // it is only known from a peer's tips; otherwise a waiting event needs it
 	next  int   // the peer to ask next
@@ -45,12 +46,14 @@ type wants struct {
 	due  int64 // no request is due before this time
 
 	heavyTill int64 // until when requests wait for large events in transit; see heavyPayload
+	askedPeer int   // who got the last request
+	askedAt   int64 // and when
 }
 
-// want schedules a request for the event with this ID, to the given peer first. The request is delayed a little, because the event may
+// want schedules a request for an event, to the given peer first. The request is delayed a little, because the event may
 // already be in transit.
-func (d *Driver) want(id event.ID, peer int, tip bool) {
-	if w := d.wants.byID[id]; w != nil {
+func (d *Driver) want(e event.Tip, peer int, tip bool) {
+	if w := d.wants.byID[e.ID]; w != nil {
 		w.tip = w.tip && tip
 		return
 	}
@@ -60,8 +63,8 @@ func (d *Driver) want(id event.ID, peer int, tip bool) {
 	}
 	d.peers[peer].wants++
 	due := d.time + min(d.lossTimeout(peer), maxAskDelay)
-	w := &want{id: id, from: peer, tip: tip, next: peer, last: -1, due: due}
-	d.wants.byID[id] = w
+	w := &want{Tip: e, from: peer, tip: tip, next: peer, last: -1, due: due}
+	d.wants.byID[e.ID] = w
 	d.wants.list = append(d.wants.list, w)
 	d.wants.due = min(d.wants.due, w.due)
 }
@@ -77,14 +80,17 @@ func (d *Driver) lossTimeout(peer int) int64 {
 	return d.peers[peer].delay + max(lateMargin, 3*d.policy.RoundRobinWait)
 }
 
-// wantAll schedules requests for the missing parents of an event that the peer sent, except for parents that have arrived and are waiting.
-func (d *Driver) wantAll(missing []event.ID, peer int) {
-	for _, id := range missing {
-		if d.waiting.byID[id] == nil {
-			d.want(id, peer, false)
+// wantParents schedules requests for the missing parents of an event that the peer sent, except for
+// parents that have arrived and are waiting.
+func (d *Driver) wantParents(e *event.Event, peer int) {
+	for i := range e.Parents {
+		if p := &e.Parents[i]; d.blocks(p) && d.waiting.byID[p.ID] == nil {
+			d.want(event.Tip{Creator: p.Creator, Seq: p.Seq, ID: p.ID}, peer, false)
 		}
 	}
 }
+
+func tipOf(e *event.Event) event.Tip { return event.Tip{Creator: e.Creator, Seq: e.Seq, ID: e.ID()} }
 
 // wantUnasked schedules requests that maxWants has prevented before, if the events are still needed.
 func (d *Driver) wantUnasked(peer int) {
@@ -94,39 +100,25 @@ func (d *Driver) wantUnasked(peer int) {
 	}
 	p.unasked = false
 	for _, w := range d.waiting.peers[peer].list {
-		d.wantAll(d.missing(w.event), peer)
+		d.wantParents(w.event, peer)
 	}
 }
 
 func (d *Driver) allowRequests(peer int) {
 	p := &d.peers[peer]
-	p.asked, p.nextRequest = 0, 0
+	p.asked, p.nextRequest, p.request.open = 0, 0, false
 	d.wants.due = min(d.wants.due, d.time)
-}
-
-// recordAnswered allows requests to the peer again if the received events answer a request of this node.
-func (d *Driver) recordAnswered(from int, events []*event.Event) {
-	if d.peers[from].asked == 0 {
-		return
-	}
-	answers := func(e *event.Event) bool {
-		w := d.wants.byID[e.ID()]
-		return w != nil && w.last == from
-	}
-	if d.isLongAnswer(events) || slices.ContainsFunc(events, answers) {
-		d.allowRequests(from)
-	}
 }
 
 // needed reports whether w still has to be requested.
 func (d *Driver) needed(w *want) bool {
-	if d.window.byID[w.id] != nil || d.waiting.byID[w.id] != nil {
+	if d.window.byID[w.ID] != nil || d.waiting.byID[w.ID] != nil {
 		return false
 	}
 	if w.tip {
-		return w.asked < maxTipAsks && !d.expired.has(w.id)
+		return w.asked < maxTipAsks && !d.expired.has(w.ID)
 	}
-	return slices.ContainsFunc(d.waiting.children[w.id], func(c *waiter) bool { return d.lacks(c.event, w.id) })
+	return slices.ContainsFunc(d.waiting.children[w.ID], func(c *waiter) bool { return d.lacks(c.event, w.ID) })
 }
 
 // sendRequests sends the requests that are due and still needed. It sends no further request to a peer until that peer has answered
@@ -139,7 +131,12 @@ func (d *Driver) sendRequests() {
 	if d.time < d.wants.due {
 		return
 	}
-	askable := d.askablePeers()
+	d.readLinks()
+	if d.awaitsReply() {
+		d.wants.due = d.time + busyCheck
+		return
+	}
+	askable, reading := d.askablePeers(), d.reading()
 	if askable <= 0 {
 		d.wants.due = d.nextRequestTime()
 		return
@@ -149,12 +146,16 @@ func (d *Driver) sendRequests() {
 	d.wants.list = slices.DeleteFunc(d.wants.list, func(w *want) bool {
 		if w.due <= d.time {
 			if !d.needed(w) {
-				delete(d.wants.byID, w.id)
+				delete(d.wants.byID, w.ID)
 				d.peers[w.from].wants--
 				return true
 			}
 			if at := d.requestTime(w); at > d.time {
 				d.wants.due = min(d.wants.due, at)
+				return false
+			}
+			if end := d.transitEnd(w.due, reading); end > d.time && d.mayBeInTransit(w) {
+				d.wants.due = min(d.wants.due, end, d.time+busyCheck)
 				return false
 			}
 			if d.waitsForReporter(w) {
@@ -176,9 +177,7 @@ func (d *Driver) sendRequests() {
 			if landmarks == nil {
 				landmarks = d.window.landmarks()
 			}
-			d.send(p, &event.Message{Want: ids, Tips: landmarks})
-			d.peers[p].nextRequest = d.time + min(d.requestTimeout(p, d.peers[p].asked), max(d.requestTimeout(p, 0), maxSilence))
-			d.peers[p].asked++
+			d.ask(p, ids, landmarks)
 		}
 	}
 	if late {
@@ -189,6 +188,9 @@ func (d *Driver) sendRequests() {
 // askablePeers returns how many peers may get a request now; the result may be negative. A node that is far behind gets the same oldest
 // events from every peer, so it asks only f+1 at a time, of which at least one is correct.
 func (d *Driver) askablePeers() int {
+	if d.asksOneAtATime() {
+		return 1
+	}
 	most := d.connectedPeers()
 	if d.peersAhead(farRounds) {
 		most = min(most, d.faults+1)
@@ -229,9 +231,9 @@ func (d *Driver) assignRequest(w *want, due [][]event.ID, askable int) bool {
 		w.next %= len(d.peers)
 		to := w.next
 		w.next++
-		p, room := &d.peers[to], len(due[to]) < event.MaxMessageIDs && (len(due[to]) > 0 || askable > 0)
-		if p.connected && d.time >= p.nextRequest && room && (to != w.last || d.connectedPeers() == 1) {
-			due[to] = append(due[to], w.id)
+		room := len(due[to]) < event.MaxMessageIDs && (len(due[to]) > 0 || askable > 0)
+		if d.mayAsk(to) && room && (to != w.last || d.connectedPeers() == 1) {
+			due[to] = append(due[to], w.ID)
 			w.last = to
 			w.due = d.time + d.requestTimeout(to, w.asked)
 			w.asked++
@@ -263,40 +265,4 @@ func (d *Driver) requestAllNow(peer int) {
 		w.next, w.asked, w.due = peer, 0, d.time
 		d.wants.due = d.time
 	}
-}
-
-// An event with a large payload ("heavy") takes longer to arrive than the measured delay, which comes from the quickest replies of the
-// peer. Small events of other members overtake it. If a heavy event were forwarded or requested as early as a small one, it would be sent
-// several times, and the copies would delay the next events.
-const (
-	// heavyPayload is the payload size, in bytes, at which an event counts as heavy: about QUIC's initial congestion window.
-	heavyPayload = 16 << 10
-	// heavyGap is for how many ns after a heavy event another one is assumed to be in transit.
-	heavyGap = 150e6
-	// maxTransit bounds, in ns, how long forwarding or requesting an event is postponed because heavy events may be in transit.
-	maxTransit = 200e6
-)
-
-// transit returns how many ns an event may need to reach a peer, in addition to the measured delay.
-func transit(e *event.Event) int64 {
-	if len(e.Payload) < heavyPayload {
-		return 0
-	}
-	return maxTransit
-}
-
-// noteTransit delays requests for a while if a heavy event has arrived directly from its creator.
-func (d *Driver) noteTransit(a arrival) {
-	if a.from == a.event.Creator && transit(a.event) > 0 {
-		d.wants.heavyTill = d.time + heavyGap
-	}
-}
-
-// requestTime returns when to request w, in the driver's own time. A request waits while heavy events keep coming from their creators. It
-// waits even if the wanted event is small, because the answer would include that event's ancestors, which may be heavy.
-func (d *Driver) requestTime(w *want) int64 {
-	if w.last >= 0 && w.asked == 0 { // the rest of a long answer is requested at once
-		return w.due
-	}
-	return max(w.due, min(d.wants.heavyTill, w.due+maxTransit))
 }

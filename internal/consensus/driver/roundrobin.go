@@ -29,6 +29,9 @@ func (d *Driver) nextCreator() (lowest *vertex) {
 		t.span == d.engine.Pending()/spanRounds && t.misses >= maxMisses {
 		return nil
 	}
+	if d.creator.pause > 0 || d.blockedTill() > d.creator.last {
+		return nil
+	}
 	present := 0
 	for member := range d.peers {
 		latest := d.window.highest(member)
@@ -52,7 +55,7 @@ func (d *Driver) nextCreator() (lowest *vertex) {
 // member with waiting transactions creates an event at once, whichever member is next.
 func (d *Driver) roundRobinDue(next *vertex) int64 {
 	switch work := d.window.unorderedEvents > 0; {
-	case !work && !d.cfg.Source.Waiting():
+	case !work && !d.wantsEvent():
 		return never
 	case !work, next == d.creator.own && len(d.otherParents()) > 0:
 		return d.time

@@ -64,25 +64,27 @@ type PeerStatus struct {
 // Status returns the driver's current status.
 func (d *Driver) Status() Status {
 	s := Status{
-		Pending:   d.engine.Pending(),
-		Ancient:   d.window.ancient,
-		Own:       d.creator.seq,
-		State:     d.State(),
-		Err:       d.engine.Err(),
-		Peers:     make([]PeerStatus, len(d.peers)),
-		Unordered: d.window.unorderedBytes,
-		Kept:      len(d.window.byID),
-		KeptBytes: d.window.bytes,
-		Waiting:   len(d.waiting.byID),
-		Missing:   len(d.wants.list),
-		Dropped:   d.dropped,
-		Double:    d.double,
-		Foreign:   d.foreign.Seq > 0,
-		Memory:    d.ownEventsStatus(),
-		Ready:     d.boot.active || d.boot.ready,
-		Founding:  d.founding(),
-		Absent:    d.absent(),
-		Reached:   d.reached(),
+		Pending:    d.engine.Pending(),
+		Ancient:    d.window.ancient,
+		Own:        d.creator.seq,
+		State:      d.State(),
+		Err:        d.engine.Err(),
+		Peers:      make([]PeerStatus, len(d.peers)),
+		Unordered:  d.window.unorderedBytes,
+		Kept:       len(d.window.byID),
+		KeptBytes:  d.window.bytes,
+		Waiting:    len(d.waiting.byID),
+		Missing:    len(d.wants.list),
+		Dropped:    d.dropped,
+		Double:     d.double,
+		Foreign:    d.foreign.Seq > 0,
+		Memory:     d.ownEventsStatus(),
+		Ready:      d.boot.active || d.boot.ready,
+		Founding:   d.founding(),
+		Absent:     d.absent(),
+		Reached:    d.reached(),
+		WindowFull: d.uplink.fullFor,
+		Pause:      d.creator.pause,
 	}
 	for i := range d.peers {
 		if p := &d.peers[i]; i != d.self {
@@ -95,6 +97,7 @@ func (d *Driver) Status() Status {
 				Handed:    p.handed,
 				Again:     p.repeated,
 				Payload:   d.window.payload[i],
+				Late:      p.late.current(),
 			}
 		}
 	}
@@ -110,7 +113,7 @@ func (d *Driver) State() State {
 		return Observing
 	case d.double.Seq > 0:
 		return Doubled
-	case d.behindAt > 0 && d.time >= d.behindAt+lostTimeout && (d.time >= d.decidedAt+lostTimeout || d.gainsTooSlowly()):
+	case d.behindAt > 0 && d.time >= d.behindAt+lostTimeout && (d.time >= d.lastProgress(d.behindAt)+lostTimeout || d.gainsTooSlowly()):
 		return Lost
 	case d.behind():
 		return Behind

@@ -21,7 +21,7 @@ func TestRequestsWaitForHeavyEvents(t *testing.T) {
 		d.peers[2].connected, d.peers[2].delay = true, firstDelay
 		e := &event.Event{Creator: 1, Payload: make([]byte, c.payload)}
 		d.time = 0
-		d.want(event.ID{1}, 2, true)
+		d.want(event.Tip{ID: event.ID{1}}, 2, true)
 		for len(d.peers[2].out) == 0 && d.time < 1e9 {
 			if d.time += ms; d.time <= c.until {
 				d.noteTransit(arrival{e, c.from})

@@ -63,6 +63,7 @@ type window struct {
 	old     queue                // ancient events, oldest first
 	older   queue                // events added by addOlder, which are older than those in old
 	bytes   int                  // payload bytes of all events
+	added   uint64               // payload bytes of all events that were ever inserted
 	tips    [][]*vertex          // by creator: the last event of each branch, by sequence number, then by ID
 	recent  []int                // by creator: number of its events that are not ancient
 	payload []int                // by creator: payload bytes of those events
@@ -139,6 +140,7 @@ func (w *window) add(e *event.Event, self int) *vertex {
 	w.byRound[e.BirthRound] = append(w.byRound[e.BirthRound], v)
 	w.recent[e.Creator]++
 	w.payload[e.Creator] += len(e.Payload)
+	w.added += uint64(len(e.Payload))
 	w.bytes += len(e.Payload)
 	w.addTip(v)
 	switch {

@@ -49,15 +49,18 @@ func (e *Event) appendHashed(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, e.BirthRound)
 	dst = binary.AppendUvarint(dst, uint64(len(e.Parents)))
 	for i := range e.Parents {
-		p := &e.Parents[i]
-		dst = binary.AppendUvarint(dst, uint64(p.Creator))
-		dst = binary.AppendUvarint(dst, p.Seq)
-		dst = binary.AppendUvarint(dst, p.BirthRound)
-		dst = append(dst, p.ID[:]...)
+		dst = e.Parents[i].append(dst)
 	}
 	dst = binary.BigEndian.AppendUint64(dst, uint64(e.Time))
 	dst = append(dst, e.Coin)
 	return append(dst, e.digest[:]...)
+}
+
+func (p *Parent) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(p.Creator))
+	dst = binary.AppendUvarint(dst, p.Seq)
+	dst = binary.AppendUvarint(dst, p.BirthRound)
+	return append(dst, p.ID[:]...)
 }
 
 // Append appends the wire form: the canonical encoding, followed by the signature and the payload. The event must be sealed or
@@ -211,6 +214,10 @@ func (d *decoder) member() int { return d.count(MaxMembers - 1) }
 
 func (d *decoder) id() ID { return ID(d.Fixed(len(ID{}))) }
 
+func (d *decoder) parent() Parent {
+	return Parent{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint(), ID: d.id()}
+}
+
 func (d *decoder) parents() []Parent {
 	n := d.count(MaxMembers)
 	if n*(len(ID{})+3) > len(d.Rest) {
@@ -221,7 +228,7 @@ func (d *decoder) parents() []Parent {
 	}
 	parents := make([]Parent, n)
 	for i := range parents {
-		parents[i] = Parent{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint(), ID: d.id()}
+		parents[i] = d.parent()
 	}
 	return parents
 }

@@ -11,6 +11,8 @@ const (
 	MaxMessageEvents = 4096
 	MaxMessageIDs    = 4096
 	MaxMessageVotes  = 256
+	MaxReplyEvents   = 1024
+	MaxCapacity      = 1 << 30 // bytes per second
 )
 
 // Bits of a message's first byte. flagVotes says that votes follow the events.
@@ -20,7 +22,10 @@ const (
 	flagVotes
 	_ // the byte 8 begins the number of an epoch, which may stand before a message
 	flagOutlines
-	allFlags = flagBoot | flagAnswer | flagVotes | flagOutlines
+	flagReply
+	flagNoPush
+	flagSizes // Limit and Capacity follow the flags
+	allFlags  = flagBoot | flagAnswer | flagVotes | flagOutlines | flagReply | flagNoPush | flagSizes
 )
 
 // flagIf returns the flag if it is to be set, and otherwise 0.
@@ -58,30 +63,62 @@ type Message struct {
 	Boot bool
 	// Answer means that Tips is the reply to a message with Boot.
 	Answer bool
+
+	// Limit, unless it is 0, asks for exactly one Reply to Want, with about so many bytes at most.
+	Limit int
+	// Reply ends the receiver's wait for its last request. Events has what was found, in a packed form
+	// on the wire (reply.go).
+	Reply bool
+	// Capacity is how many bytes per second the sender has lately been able to receive; 0: unknown.
+	Capacity int
+	// NoPush asks the receiver to send events only on request, until a report without this flag.
+	NoPush bool
 }
 
+// IsReport reports whether the message describes its sender: Boot, Capacity and NoPush are valid, and
+// Tips has nothing but tips.
+func (m *Message) IsReport() bool { return m.Boot || m.Answer || len(m.Tips) > 0 && len(m.Want) == 0 }
+
 // Append appends the message's encoding.
-func (m *Message) Append(dst []byte) []byte { return m.append(dst, (*Event).Append) }
+func (m *Message) Append(dst []byte) []byte {
+	return m.append(dst, func(dst, payload []byte) []byte { return append(dst, payload...) })
+}
 
 // Parts returns the message's encoding as a list of slices, the first of which extends dst. A payload whose length is >= least gets a slice
 // of its own and is not copied.
 func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
-	last := m.append(dst, func(e *Event, dst []byte) []byte {
-		if len(e.Payload) < least {
-			return e.Append(dst)
+	last := m.append(dst, func(dst, payload []byte) []byte {
+		if len(payload) < least {
+			return append(dst, payload...)
 		}
-		parts = append(parts, e.appendHead(dst), e.Payload)
+		parts = append(parts, dst, payload)
 		return nil
 	})
 	return append(parts, last)
 }
 
-func (m *Message) append(dst []byte, appendEvent func(*Event, []byte) []byte) []byte {
-	if m.Outlines {
-		appendEvent = (*Event).appendOutline
+func (m *Message) flags() byte {
+	return flagIf(m.Boot, flagBoot) | flagIf(m.Answer, flagAnswer) | flagIf(len(m.Votes) > 0, flagVotes) |
+		flagIf(m.Outlines, flagOutlines) | flagIf(m.Reply, flagReply) | flagIf(m.NoPush, flagNoPush) |
+		flagIf(m.Limit > 0 || m.Capacity > 0, flagSizes)
+}
+
+func (m *Message) append(dst []byte, appendPayload func(dst, payload []byte) []byte) []byte {
+	appendHead := (*Event).appendHead
+	switch {
+	case m.Outlines:
+		appendHead = (*Event).appendOutline
+	case m.Reply:
+		appendHead = (&packer{places: make(map[ID]int, len(m.Events))}).appendHead
 	}
-	flags := flagIf(m.Boot, flagBoot) | flagIf(m.Answer, flagAnswer) | flagIf(len(m.Votes) > 0, flagVotes) | flagIf(m.Outlines, flagOutlines)
+
+	flags := m.flags()
 	dst = append(dst, flags)
+	if flags&flagSizes != 0 {
+		dst = binary.AppendUvarint(dst, uint64(m.Limit))
+		dst = binary.AppendUvarint(dst, uint64(m.Capacity))
+	}
+
 	dst = binary.AppendUvarint(dst, uint64(len(m.Tips)))
 	for _, t := range m.Tips {
 		dst = binary.AppendUvarint(dst, uint64(t.Creator))
@@ -91,7 +128,7 @@ func (m *Message) append(dst []byte, appendEvent func(*Event, []byte) []byte) []
 	dst = AppendIDs(dst, m.Want)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Events)))
 	for _, e := range m.Events {
-		dst = appendEvent(e, dst)
+		dst = appendPayload(appendHead(e, dst), e.Payload)
 	}
 	if flags&flagVotes != 0 {
 		dst = binary.AppendUvarint(dst, uint64(len(m.Votes)))
@@ -118,11 +155,26 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	if flags&^allFlags != 0 {
 		d.Fail("unknown message flags")
 	}
-	m := &Message{Boot: flags&flagBoot != 0, Answer: flags&flagAnswer != 0, Outlines: flags&flagOutlines != 0}
-	decode, most := Decode, uint64(MaxMessageEvents)
-	if m.Outlines {
-		decode, most = decodeOutline, 1
+	m := &Message{
+		Boot: flags&flagBoot != 0, Answer: flags&flagAnswer != 0, Outlines: flags&flagOutlines != 0,
+		Reply: flags&flagReply != 0, NoPush: flags&flagNoPush != 0,
 	}
+	if flags&flagSizes != 0 {
+		m.Limit = d.count(MaxMessage)
+		m.Capacity = d.count(MaxCapacity)
+		if m.Limit+m.Capacity == 0 {
+			d.Fail("sizes are announced, but zero")
+		}
+	}
+
+	decode, most := Decode, uint64(MaxMessageEvents)
+	switch {
+	case m.Outlines:
+		decode, most = decodeOutline, 1
+	case m.Reply:
+		decode, most = m.decodePacked, MaxReplyEvents
+	}
+
 	d.Each(MaxMessageIDs, func() { m.Tips = append(m.Tips, Tip{Creator: d.member(), Seq: d.Uvarint(), ID: d.id()}) })
 	d.Each(MaxMessageIDs, func() { m.Want = append(m.Want, d.id()) })
 	for n := d.count(most); n > 0 && d.Err == nil; n-- {

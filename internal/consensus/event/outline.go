@@ -11,6 +11,7 @@ import "encoding/binary"
 // MaxOutlinePayload bounds the payload of an outline in bytes. A larger event would gain little.
 const MaxOutlinePayload = 2 << 10
 
+// appendOutline appends the outline up to the payload.
 func (e *Event) appendOutline(dst []byte) []byte {
 	for _, n := range [...]uint64{uint64(e.Creator), e.Seq, e.BirthRound, uint64(len(e.Parents))} {
 		dst = binary.AppendUvarint(dst, n)
@@ -20,7 +21,7 @@ func (e *Event) appendOutline(dst []byte) []byte {
 	}
 	dst = append(binary.BigEndian.AppendUint64(dst, uint64(e.Time)), e.Coin)
 	dst = append(append(dst, e.id[:]...), e.Signature[:]...)
-	return append(binary.AppendUvarint(dst, uint64(len(e.Payload))), e.Payload...)
+	return binary.AppendUvarint(dst, uint64(len(e.Payload)))
 }
 
 func decodeOutline(b []byte, _ Domain) (*Event, []byte, error) {

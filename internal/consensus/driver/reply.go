@@ -1,0 +1,116 @@
+package driver
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// Each request asks for as many bytes as the peer was last seen to deliver in a short time.
+const (
+	// replyTime is how many ns a reply should take, beyond two round trips.
+	replyTime = 500e6
+	// leastReply is the smallest limit on a reply in bytes, and the first one.
+	leastReply = 16 << 10
+	// replyKept is for how many ns a higher limit stays valid without being measured again.
+	replyKept = 5e9
+	// A peer whose replies are slowerFactor times slower than another's is not asked for a while.
+	slowerFactor = 4
+)
+
+// request is this node's last request to a peer.
+type request struct {
+	open    bool  // no reply has come
+	at      int64 // when it was sent, in the driver's own time
+	retryAt int64 // when the next one may be sent if this one brings no event
+	limit   int   // on the next reply, in bytes
+	limitAt int64 // when that was measured
+}
+
+// replyLimit returns for how many bytes to ask a peer.
+func (d *Driver) replyLimit(peer int) int {
+	r := &d.peers[peer].request
+	if d.time >= r.limitAt+replyKept {
+		return leastReply
+	}
+	return max(r.limit, leastReply)
+}
+
+// ask sends a request.
+func (d *Driver) ask(peer int, ids []event.ID, landmarks []event.Tip) {
+	p := &d.peers[peer]
+	m := &event.Message{Want: ids, Tips: landmarks}
+	silence := min(d.requestTimeout(peer, p.asked), max(d.requestTimeout(peer, 0), maxSilence))
+	p.request.retryAt = d.time + silence
+	if p.link.Replies { // a correct peer replies, so a second request would only bring the same again
+		m.Limit = d.replyLimit(peer)
+		silence = maxAskTimeout
+	}
+	d.send(peer, m)
+
+	p.request.open, p.request.at = true, d.time
+	p.nextRequest = d.time + silence
+	p.asked++
+	d.wants.askedPeer, d.wants.askedAt = peer, d.time
+}
+
+// closeRequest stops waiting for the reply to a request that has brought no event.
+func (d *Driver) closeRequest(peer int) {
+	if p := &d.peers[peer]; p.request.open {
+		p.request.open, p.nextRequest = false, p.request.retryAt
+		d.wants.due = min(d.wants.due, d.time)
+	}
+}
+
+// mayAsk reports whether a request can be sent to the peer now.
+func (d *Driver) mayAsk(peer int) bool {
+	p := &d.peers[peer]
+	return p.connected && d.time >= p.nextRequest
+}
+
+// recordAnswered allows requests to the peer again if its message answers one. It reports whether the
+// peer may have left out events because the message was full.
+func (d *Driver) recordAnswered(from int, m *event.Message) (mayGoOn bool) {
+	p := &d.peers[from]
+	if p.link.Replies {
+		if m.Reply && p.request.open {
+			d.recordReply(from, container.Sum(m.Events, sizeOf))
+		}
+		return m.Reply
+	}
+
+	// The answers of older programs look like their pushes.
+	requested := func(e *event.Event) bool {
+		w := d.wants.byID[e.ID()]
+		return w != nil && w.last == from
+	}
+	long := d.isLongAnswer(m.Events)
+	if p.asked > 0 && (long || slices.ContainsFunc(m.Events, requested)) {
+		d.allowRequests(from)
+	}
+	return long
+}
+
+// recordReply measures a reply of so many bytes, and decides when the peer may be asked again.
+func (d *Driver) recordReply(from, bytes int) {
+	p := &d.peers[from]
+	r := &p.request
+	took, allowed := d.time-r.at, replyTime+2*d.roundTrip(from)
+	fits := int(min(scale(int64(bytes), allowed, took), flightGrowth*int64(bytes), int64(d.limits.MessageBytes)))
+	if took > allowed || fits >= d.replyLimit(from)/2 {
+		r.limit, r.limitAt = fits, d.time
+	}
+
+	if bytes > 0 {
+		d.allowRequests(from)
+	} else { // faulty members may have invented the events, and can invent more
+		d.closeRequest(from)
+	}
+
+	for other := range d.peers {
+		if took > replyTime/2 && d.replyLimit(other) >= slowerFactor*d.replyLimit(from) {
+			p.nextRequest = d.time + maxAskTimeout
+		}
+	}
+}

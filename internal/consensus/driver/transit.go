@@ -1,0 +1,121 @@
+package driver
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+)
+
+// A missing event may be on its way, as a push of its creator or in the reply to an earlier request.
+// The rules in this file keep it from being requested meanwhile. Each has a bound, since the peer that
+// seems to send it may be faulty.
+
+// An event with a large payload ("heavy") takes longer to arrive than the measured delay, which comes from the quickest replies of the
+// peer. Small events of other members overtake it. If a heavy event were forwarded or requested as early as a small one, it would be sent
+// several times, and the copies would delay the next events.
+const (
+	// heavyPayload is the payload size, in bytes, at which an event counts as heavy: about QUIC's initial congestion window.
+	heavyPayload = 16 << 10
+	// heavyGap is for how many ns after a heavy event another one is assumed to be in transit.
+	heavyGap = 150e6
+	// maxTransit bounds, in ns, how long forwarding or requesting an event is postponed because heavy events may be in transit.
+	maxTransit = 200e6
+)
+
+// transit returns how many ns an event may need to reach a peer, in addition to the measured delay.
+func transit(e *event.Event) int64 {
+	if len(e.Payload) < heavyPayload {
+		return 0
+	}
+	return maxTransit
+}
+
+// noteTransit delays requests for a while if a heavy event has arrived directly from its creator.
+func (d *Driver) noteTransit(a arrival) {
+	if a.from == a.event.Creator && transit(a.event) > 0 {
+		d.wants.heavyTill = d.time + heavyGap
+	}
+}
+
+// requestTime returns when to request w, in the driver's own time. A request waits while heavy events keep coming from their creators. It
+// waits even if the wanted event is small, because the answer would include that event's ancestors, which may be heavy.
+func (d *Driver) requestTime(w *want) int64 {
+	if w.last >= 0 && w.asked == 0 { // the rest of a long answer is requested at once
+		return w.due
+	}
+	return max(w.due, min(d.wants.heavyTill, w.due+maxTransit))
+}
+
+const (
+	// busyBytes is for how many received bytes a busy link postpones requests. A reply has at most one
+	// large event, so what arrives twice is a small part of that.
+	busyBytes = 8 << 20
+	// busyCheck is after how many ns postponed requests are looked at again.
+	busyCheck = 20e6
+)
+
+// notePassed records that a peer has sent or named an event. A peer pushes its events in order, and
+// before it names them.
+func (d *Driver) notePassed(from, creator int, seq uint64) {
+	if p := &d.peers[from]; creator == from {
+		p.passed = max(p.passed, seq)
+	}
+}
+
+// awaitsPush reports whether the creator of a wanted event may be pushing it.
+func (d *Driver) awaitsPush(w *want) bool {
+	return w.Creator < len(d.peers) && d.peers[w.Creator].connected && d.peers[w.Creator].passed < w.Seq
+}
+
+// mayBeInTransit reports whether a wanted event may become complete without a request.
+func (d *Driver) mayBeInTransit(w *want) bool {
+	itsOutline := func(o *outline) bool { return !o.unfit && o.ID() == w.ID }
+	return d.awaitsPush(w) || w.Creator < len(d.peers) && slices.ContainsFunc(d.peers[w.Creator].outlines, itsOutline)
+}
+
+// transitEnd returns until when something that was expected at the given time may still be on its way.
+// The argument reading says that a message is arriving, which may be the expected one.
+func (d *Driver) transitEnd(expected int64, reading bool) int64 {
+	l := &d.downlink
+	end := expected + 2*l.queue
+	if reading {
+		end += maxTransit
+	}
+	if d.busy() {
+		end = max(end, max(expected, d.wants.askedAt)+min(busyBytes*1e9/max(1, l.rate), longestExcuse))
+	}
+	return end
+}
+
+// reading reports whether a message of any peer is arriving.
+func (d *Driver) reading() bool {
+	for p := range d.peers {
+		if d.peers[p].link.Reading > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitsReply reports whether all requests must wait for the reply to the last one. A node that lacks
+// many events would get the same oldest ones for each request.
+func (d *Driver) awaitsReply() bool {
+	p := &d.peers[d.wants.askedPeer]
+	reading := p.link.Reading > 0
+	if !p.request.open || !p.link.Replies && !reading {
+		return false
+	}
+
+	takes := min(d.requestTimeout(d.wants.askedPeer, 0), 2*replyTime)
+	if reading && d.catchesUp() {
+		takes = 2 * replyTime
+	}
+	return d.asksOneAtATime() && d.time < d.transitEnd(p.request.at+takes, reading)
+}
+
+func (d *Driver) catchesUp() bool { return !d.boot.active || d.behind() }
+
+// asksOneAtATime reports whether replies would be large, or would have to wait in a queue.
+func (d *Driver) asksOneAtATime() bool {
+	return d.cfg.Link != nil && (d.catchesUp() || d.busy() || d.downlink.queue > usualLateness)
+}

@@ -1,0 +1,158 @@
+package driver
+
+import (
+	"slices"
+
+	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
+)
+
+// Nothing overtakes an event on its way to a peer, and it goes stale if it is under way for too long. So
+// the bytes of own events in flight (made, but not confirmed by a quorum) are limited to what the
+// network was last seen to carry in a short time. Further transactions wait in the Source.
+const (
+	// Bounds on the limit, in bytes. At 256 kbit/s, three copies of leastInFlight take 0.3 s.
+	leastInFlight = 3 << 10
+	firstInFlight = 12 << 10
+	mostInFlight  = 256 << 20
+	// flightQueue is by how many ns payload may prolong a flight, beyond half the time of a small one.
+	flightQueue = 150e6
+	// flightGrowth bounds the limit as a multiple of what has been in flight, since a link may carry a
+	// short burst faster than a long one.
+	flightGrowth = 8
+	// flightKept is for how many ns a limit above firstInFlight stays valid without being measured again.
+	flightKept = 10e9
+	// eventsInFlight is into how many events the limit is divided, so that the link does not run empty.
+	eventsInFlight = 3
+	// maxFlights bounds the flights that are remembered.
+	maxFlights = 4096
+	// maxBlockedInterval bounds the interval, in ns, between own events that queue up behind overdue ones.
+	maxBlockedInterval = 500e6
+)
+
+// flight is an own event with payload that no quorum has confirmed yet.
+type flight struct {
+	seq    uint64
+	at     int64 // when it was made, in the driver's own time
+	bytes  int
+	queued int // the bytes in flight at that time, its own included
+}
+
+// uplink is what this node knows about the way from itself to a quorum.
+type uplink struct {
+	flights container.FIFO[flight]
+	bytes   int   // of all flights
+	limit   int   // on those bytes
+	limitAt int64 // when the limit was last measured, in the driver's own time
+	small   int64 // how many ns a flight takes if little else is in flight; 0: unknown
+	fullFor int64 // total ns for which the limit was reached
+}
+
+func (u *uplink) full() bool { return u.bytes >= u.limit }
+
+// allowed returns how many ns a flight may take.
+func (u *uplink) allowed() int64 { return u.small + u.small/2 + flightQueue }
+
+// land adapts the limit to the time that a flight has taken.
+//
+// If flights are slow for another reason than their size, such as a slow disk, the limit falls until
+// small flights are measured. These are slow too, which allows more time, and the limit rises again.
+func (u *uplink) land(f flight, now int64) {
+	took := now - f.at
+	switch small := min(took, 2*maxDelay); {
+	case u.small == 0:
+		u.small = small
+	case f.queued <= leastInFlight, small < u.small:
+		u.small += (small - u.small) / 4
+	}
+
+	queued := int64(f.queued)
+	fits := int(min(scale(queued, u.allowed(), took), flightGrowth*queued, mostInFlight))
+	switch {
+	case took > u.allowed():
+		u.limit, u.limitAt = max(leastInFlight, min(u.limit, fits)), now
+	case fits >= u.limit/2:
+		u.limit, u.limitAt = max(u.limit, fits), now
+	}
+}
+
+// hasPayload reports whether transactions wait, and may go into an event now.
+func (d *Driver) hasPayload() bool { return !d.uplink.full() && d.cfg.Source.Waiting() }
+
+// wantsEvent reports whether waiting transactions are a reason for an own event.
+//
+// Peers do not confirm an event that reaches them too late. If the last own event may be such a one, an
+// event without payload follows it, whose confirmation shows that the way is free again.
+func (d *Driver) wantsEvent() bool {
+	own := d.creator.own
+	return (!d.uplink.full() || own == nil || own.ancient) && d.cfg.Source.Waiting()
+}
+
+// payloadLimit returns how many bytes of payload the next own event may have.
+func (d *Driver) payloadLimit() int {
+	if d.quorum == 1 {
+		return d.policy.MaxPayload
+	}
+
+	u := &d.uplink
+	if d.time >= u.limitAt+flightKept {
+		u.limit = min(u.limit, firstInFlight)
+	}
+	return min(u.limit/eventsInFlight, d.policy.MaxPayload)
+}
+
+// launch records a new own event.
+func (d *Driver) launch(e *event.Event) {
+	u := &d.uplink
+	if d.quorum == 1 || len(e.Payload) == 0 || u.flights.Len() == maxFlights {
+		return
+	}
+
+	u.bytes += len(e.Payload)
+	u.flights.Push(flight{seq: e.Seq, at: d.time, bytes: len(e.Payload), queued: u.bytes})
+}
+
+// confirmFlights records that a peer has the own events up to this sequence number, and ends the
+// flights that a quorum has confirmed.
+func (d *Driver) confirmFlights(from int, own uint64) {
+	u := &d.uplink
+	d.peers[from].confirmed = max(d.peers[from].confirmed, min(own, d.creator.seq))
+	if u.flights.Len() == 0 || own < u.flights.First().seq {
+		return
+	}
+
+	confirmed := d.byQuorum(func(p *peer) uint64 { return p.confirmed })
+	for u.flights.Len() > 0 && u.flights.First().seq <= confirmed {
+		f := *u.flights.First()
+		u.flights.Pop()
+		u.bytes -= f.bytes
+		u.land(f, d.time)
+	}
+}
+
+// byQuorum returns the highest own sequence number that a quorum, this node included, has reached.
+func (d *Driver) byQuorum(reached func(*peer) uint64) uint64 {
+	all := make([]uint64, 0, usualMembers)
+	for p := range d.peers {
+		seq := d.creator.seq
+		if p != d.self {
+			seq = min(seq, reached(&d.peers[p]))
+		}
+		all = append(all, seq)
+	}
+
+	slices.Sort(all)
+	return all[len(all)-d.quorum]
+}
+
+// blockedTill returns the earliest time for an own event that would queue up behind an overdue one.
+// If this node followed the others' rounds meanwhile, that queue might never end.
+func (d *Driver) blockedTill() int64 {
+	u, last := &d.uplink, d.creator.last
+	if u.flights.Len() == 0 {
+		return last
+	}
+
+	overdue := last - u.flights.First().at - u.allowed()
+	return last + min(max(0, overdue)/4, maxBlockedInterval)
+}
