@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -21,12 +22,12 @@ type scarceStorm struct {
 	scarcity
 	peers     int         // of each member
 	shipments []*shipment // all so far
+	mustWipe  bool        // see requireCheckpoint
 }
 
 // scarce makes links thin or processors slow, and lets the cluster work under that.
 func (s *storm) scarce() {
 	c := &scarceStorm{storm: s, peers: len(s.present()) - 1}
-	c.weak = drawWeak(s.rng, shuffled(s.rng, s.present()))
 	lack := pick(s.rng, "link", "link", "link", "processor", "both")
 	if lack != "processor" {
 		c.up, c.down = drawLink(s.rng, c.peers*kbitsPerPeer)
@@ -34,6 +35,11 @@ func (s *storm) scarce() {
 	if lack != "link" {
 		c.speed = drawSpeed(s.rng)
 	}
+
+	if s.mayForget > 0 && s.rng.IntN(4) == 0 {
+		c.requireCheckpoint()
+	}
+	c.weak = drawWeak(s.rng, shuffled(s.rng, s.present()))
 
 	// The ordinary clients are a load too, and they cost most of a life's real time.
 	crowded := c.room() > 0.5 && s.rng.IntN(3) == 0
@@ -52,6 +58,23 @@ func (s *storm) scarce() {
 	}
 }
 
+// requireCheckpoint has a node wiped later, and makes sure that it must then fetch a large
+// checkpoint. A life is too short for peers to drop its first events, but a change of members
+// begins a new graph.
+func (c *scarceStorm) requireCheckpoint() {
+	from := c.present()[0]
+	const retained = 4
+	size := min(c.bytesIn(from, between(c.rng, 2*time.Second, 20*time.Second)), 2_000_000) / retained
+	for range retained {
+		c.carry(&shipment{what: "a part of the state", from: from, count: 1, size: size})
+	}
+
+	leaves := pick(c.rng, c.list.Members...).Number
+	c.change(c.nextList([]int{leaves}, []membership.Member{c.newMember()}), trouble{})
+	c.awaitReady()
+	c.mustWipe = true
+}
+
 // endure puts the cluster through some trials while the scarcity lasts.
 func (c *scarceStorm) endure() {
 	defer c.impose(c.scarcity)()
@@ -61,7 +84,12 @@ func (c *scarceStorm) endure() {
 
 	pick(c.rng, c.largeMessage, c.largeMessage, c.burst, c.overload)()
 	c.awaitWell()
-	pick(c.rng, c.largeMessage, c.burst, c.restart, c.restart, c.restart)()
+
+	if c.mustWipe {
+		c.restart()
+	} else {
+		pick(c.rng, c.largeMessage, c.burst, c.restart, c.restart)()
+	}
 	c.awaitWell()
 }
 
@@ -181,7 +209,10 @@ func (c *scarceStorm) restart() {
 	missed := c.bytesIn(other, away/3)
 	defer h.lock()()
 
-	how := pick(c.rng, "stopped", "killed", "wiped", "wiped")
+	how := pick(c.rng, "stopped", "killed", "wiped")
+	if c.mustWipe {
+		how = "wiped"
+	}
 	if how == "wiped" && !c.allowForgetting(h) {
 		how = "killed"
 	}
