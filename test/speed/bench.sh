@@ -19,7 +19,7 @@ case $of in
 hosts) ## 1, 4 and 7 nodes in network namespaces of their own, beside Mosquitto: latency, throughput, cost of a message; 3 minutes
   within='unshare --map-root-user --net'
   speed TestHosts foxmq "$@" ;;
-networks) ## 4 and 7 nodes beside three NATS servers, on hosts with delay, jitter and loss between them: speed, bytes, packets; 7 minutes
+networks) ## 4 and 7 nodes beside three NATS servers, on hosts with delay, jitter, loss or a thin link: speed, bytes, packets; 18 minutes
   CGO_ENABLED=0 "$go" build -C test/speed/peers -trimpath -o "$PWD/bin/" tool
   within='unshare --map-root-user --net'
   speed TestNetworks foxmq "$@" ;;

@@ -122,12 +122,18 @@ type link struct {
 	Delay  time.Duration // one way
 	Jitter time.Duration // mean of an exponentially distributed time that is added to Delay; packets keep their order
 	Loss   float64       // share of the packets that are dropped
+	Mbits  int           // per second, for all packets from the first host, and for all to it; 0: no limit
 	// NoOffload makes the sending kernel split a batch of packets, which the interface would count as one. That costs processor
 	// time under full load. A relay's devices never have segmentation offload.
 	NoOffload bool
 }
 
-func (l link) needsRelay() bool { return l.Delay > 0 || l.Jitter > 0 || l.Loss > 0 }
+func (l link) needsRelay() bool { return l.Delay > 0 || l.Jitter > 0 || l.Loss > 0 || l.Mbits > 0 }
+
+// timeFor returns how long so many bytes occupy a link with a limited rate.
+func (l link) timeFor(bytes int) time.Duration {
+	return time.Duration(bytes) * 8 * time.Microsecond / time.Duration(l.Mbits)
+}
 
 // relayVariable is the environment variable that makes the test program run as a relay, and holds the relay's settings.
 const relayVariable = "SPEED_RELAY"
@@ -179,28 +185,27 @@ exec "$@"' host %q "$@"
 type host struct {
 	forClients, forPeers string // IP addresses
 	program              string // script that starts the process there
+	device               string // its TUN device, if there is a relay
 }
 
 // hosts makes the hosts of one cluster, with a link between them. Clients reach them without delay.
 func (l *lan) hosts(t *testing.T, program string, size int, between link) (hosts []host) {
-	devices := map[string]string{} // the relay's devices, by the address of their host
 	for range size {
 		n := l.used.Add(1)
 		suffix := fmt.Sprintf("%d.%d", n/250, 1+n%250)
-		h := host{"10.1." + suffix, "10.2." + suffix, filepath.Join(t.TempDir(), "host.sh")}
+		h := host{"10.1." + suffix, "10.2." + suffix, filepath.Join(t.TempDir(), "host.sh"), fmt.Sprint("relay", n)}
 		attach := "connect peers 2 " + h.forPeers
 		switch {
 		case between.needsRelay():
-			devices[h.forPeers] = fmt.Sprint("relay", n)
-			attach = "adopt peers " + devices[h.forPeers] + " " + h.forPeers
+			attach = "adopt peers " + h.device + " " + h.forPeers
 		case between.NoOffload:
 			attach += "\nip link set peers gso_max_segs 1"
 		}
 		check(t, os.WriteFile(h.program, fmt.Appendf(nil, hostScript, h.forClients, attach, program), 0o700))
 		hosts = append(hosts, h)
 	}
-	if len(devices) > 0 {
-		startRelay(t, between, devices)
+	if between.needsRelay() {
+		startRelay(t, between, hosts)
 	}
 	return hosts
 }
@@ -222,8 +227,10 @@ func (l *lan) others(suffix string, size int) (targets []target) {
 	return targets
 }
 
+// lanToken is the admin token of all nodes on a lan.
+const lanToken = "the-token-of-a-benchmark"
+
 func (l *lan) foxmqAt(program, name, title string, size int, flags ...string) target {
-	const token = "the-token-of-a-benchmark"
 	return target{name, title, "log on disk, `flush`", func(t *testing.T, between link) (b broker) {
 		dir, path := t.TempDir(), program
 		if path == "" {
@@ -234,7 +241,7 @@ func (l *lan) foxmqAt(program, name, title string, size int, flags ...string) ta
 		for i, h := range l.hosts(t, path, size, between) {
 			mqtt, admin := h.forClients+":1883", h.forClients+":9883"
 			key := filepath.Join(dir, fmt.Sprintf("key_%d.pem", i))
-			args := []string{"--mqtt-addr", mqtt, "--admin-addr", admin, "--admin-token", token, "--secret-key-file", key}
+			args := []string{"--mqtt-addr", mqtt, "--admin-addr", admin, "--admin-token", lanToken, "--secret-key-file", key}
 			node := cluster.NewNode(t, dir, cluster.Program{Path: h.program}, append(args, flags...)...)
 			node.MQTT, node.Admin = mqtt, admin
 			c.Nodes, book = append(c.Nodes, node), append(book, h.forPeers+":19793")
@@ -248,10 +255,11 @@ func (l *lan) foxmqAt(program, name, title string, size int, flags ...string) ta
 			node.WaitReady()
 			node.Await("all peers and the highest machine level", func() bool {
 				var s cluster.Status
-				_, body := node.Request(token, http.MethodGet, "/status", nil)
+				_, body := node.Request(lanToken, http.MethodGet, "/status", nil)
 				return json.Unmarshal(body, &s) == nil && s.Node.Connected == size-1 && s.Node.Level.Level == s.Node.Level.Speaks
 			})
 		}
+		b.nodes = c.Nodes
 		return b
 	}}
 }

@@ -15,10 +15,18 @@ func TestNetworks(t *testing.T) {
 	limitGenerator(t)
 	lan := newLAN(t)
 	targets := []target{lan.foxmq("four", "four nodes", 4), lan.foxmq("seven", "seven nodes", 7), lan.nats()}
-	targets = slices.Concat(targets, lan.others("four", 4), lan.others("seven", 7))
+	otherSevens := lan.others("seven", 7)
+	targets = slices.Concat(targets, lan.others("four", 4), otherSevens)
+
+	notFour := []string{"seven", "nats"}
+	for _, b := range otherSevens {
+		notFour = append(notFour, b.name)
+	}
+	trials := slices.Concat(networkTrials, thinTrials(notFour))
+
 	setup := fmt.Sprintf("medians of %d × %v (%v at %d msg/s); QoS 1; NATS %s; radio is %v one way, mean jitter %v, loss %g %%",
 		*rounds, *duration, durationOf(quiet), quiet.Rate, version(t, "nats-server"), radio.Delay, radio.Jitter, 100*radio.Loss)
-	report(setup, compare(t, networkTrials, targets))
+	report(setup, compare(t, trials, targets))
 }
 
 var (

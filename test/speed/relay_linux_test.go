@@ -18,14 +18,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// relay carries IPv4 packets between the TUN devices of hosts, with delay, jitter and loss. Many kernels have no netem to do that.
+// relay carries IPv4 packets between the TUN devices of hosts, with delay, jitter, loss and a limited
+// rate. Many kernels have no netem to do that.
 type relay struct {
 	Link  link
 	Hosts []netip.Addr // host i has the device with the file descriptor firstDevice+i
 
 	queue   []packet                 // sorted by due
 	lastDue map[[2]int]time.Duration // by sender and recipient
+
+	upFree, downFree time.Duration // when the last queued packet has left or reached the first host
 }
+
+// relayBuffer is how long a packet may wait for a link with a limited rate. Otherwise it is dropped.
+const relayBuffer = 100 * time.Millisecond
 
 // firstDevice is the file descriptor of the first of exec.Cmd's ExtraFiles.
 const firstDevice = 3
@@ -36,24 +42,24 @@ type packet struct {
 	data []byte
 }
 
-// startRelay makes TUN devices, whose names are given by the addresses of their hosts, and connects them until the test ends.
+// startRelay makes TUN devices, one for each host, and connects them until the test ends.
 // The relay is a process of its own, so that packets do not wait for the load generator's goroutines.
-func startRelay(t *testing.T, between link, devices map[string]string) {
+func startRelay(t *testing.T, between link, hosts []host) {
 	self, err := os.Executable()
 	check(t, err)
 	cmd, r := exec.Command(self), relay{Link: between}
-	for addr, name := range devices {
+	for _, h := range hosts {
 		fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC, 0)
 		if err != nil {
 			t.Fatalf("a delay between hosts needs /dev/net/tun: %v", err)
 		}
-		device := os.NewFile(uintptr(fd), name)
+		device := os.NewFile(uintptr(fd), h.device)
 		defer device.Close()
-		request, err := unix.NewIfreq(name)
+		request, err := unix.NewIfreq(h.device)
 		check(t, err)
 		request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
 		check(t, unix.IoctlIfreq(fd, unix.TUNSETIFF, request))
-		cmd.ExtraFiles, r.Hosts = append(cmd.ExtraFiles, device), append(r.Hosts, netip.MustParseAddr(addr))
+		cmd.ExtraFiles, r.Hosts = append(cmd.ExtraFiles, device), append(r.Hosts, netip.MustParseAddr(h.forPeers))
 	}
 	settings, err := json.Marshal(r)
 	check(t, err)
@@ -128,11 +134,33 @@ func (r *relay) accept(from int, data []byte, now time.Duration) {
 	if to < 0 {
 		return
 	}
+	passed, ok := r.pass(from, to, len(data), now)
+	if !ok {
+		return
+	}
+
 	pair, extra := [2]int{from, to}, time.Duration(rand.ExpFloat64()*float64(r.Link.Jitter))
-	due := max(now+r.Link.Delay+extra, r.lastDue[pair]) // TCP and QUIC would take reordering for loss
+	due := max(passed+r.Link.Delay+extra, r.lastDue[pair]) // TCP and QUIC would take reordering for loss
 	r.lastDue[pair] = due
 	place := sort.Search(len(r.queue), func(i int) bool { return r.queue[i].due > due })
 	r.queue = slices.Insert(r.queue, place, packet{due, to, bytes.Clone(data)})
+}
+
+// pass returns when a packet has passed the link of the first host. ok is false if its buffer is full.
+func (r *relay) pass(from, to, size int, now time.Duration) (passed time.Duration, ok bool) {
+	if r.Link.Mbits == 0 || from != 0 && to != 0 {
+		return now, true
+	}
+
+	free := &r.downFree
+	if from == 0 {
+		free = &r.upFree
+	}
+	if *free-now > relayBuffer {
+		return 0, false
+	}
+	*free = max(*free, now) + r.Link.timeFor(size)
+	return *free, true
 }
 
 // relayWith has two hosts, of which the second is 10.2.0.2.
@@ -177,5 +205,39 @@ func TestRelayJitterIsExponential(t *testing.T) {
 	}
 	if long < 350 || long > 650 {
 		t.Errorf("%d of %d extra delays exceed three times the mean, want about 5 %%", long, sent)
+	}
+}
+
+func TestRelayLimitsTheFirstHost(t *testing.T) {
+	r := relayWith(link{Mbits: 1})
+	r.Hosts = []netip.Addr{netip.MustParseAddr("10.2.0.1"), r.Hosts[1], netip.MustParseAddr("10.2.0.3")}
+	send := func(from, to int) {
+		r.accept(from, []byte{0: 0x45, 16: 10, 2, 0, byte(to + 1), byte(from), 1249: 0}, 0) // takes 10 ms
+	}
+	for i := range 50 {
+		send(0, 1+i%2)
+		send(1+i%2, 0)
+		send(1, 2)
+	}
+
+	var up, down, other, want []time.Duration
+	for _, p := range r.queue {
+		switch {
+		case p.data[20] == 0:
+			up = append(up, p.due)
+		case p.to == 0:
+			down = append(down, p.due)
+		default:
+			other = append(other, p.due)
+		}
+	}
+	for i := range 11 { // one is on the wire, and ten fill the buffer
+		want = append(want, time.Duration(i+1)*10*time.Millisecond)
+	}
+	if !slices.Equal(up, want) || !slices.Equal(down, want) {
+		t.Errorf("packets from the host arrive at %v, and those to it at %v; want %v", up, down, want)
+	}
+	if !slices.Equal(other, make([]time.Duration, 50)) {
+		t.Errorf("packets between the other hosts arrive at %v, want all at once", other)
 	}
 }

@@ -31,7 +31,8 @@ type target struct {
 // broker is a running target.
 type broker struct {
 	bench.Broker
-	cluster *cluster.Cluster // nil unless it is FoxMQ
+	cluster *cluster.Cluster // nil unless it is FoxMQ on loopback
+	nodes   []*cluster.Node  // nil unless it is FoxMQ on a lan
 	etcd    bool             // it speaks gRPC instead of MQTT
 }
 
