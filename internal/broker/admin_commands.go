@@ -24,8 +24,13 @@ type adminCommand struct {
 
 // command submits a command and waits until it is applied, or ctx ends.
 func (b *Broker) command(ctx context.Context, cmd replica.Command) (*adminCommand, error) {
+	return b.commandFrom(ctx, fair.Key{}, cmd)
+}
+
+// commandFrom submits a command in a client's turn, and waits until it is applied, or ctx ends.
+func (b *Broker) commandFrom(ctx context.Context, from fair.Key, cmd replica.Command) (*adminCommand, error) {
 	d := &adminCommand{ordered: make(chan struct{})}
-	if err := b.config.Stream.Submit(ctx, fair.Key{}, cmd, replica.Token{Owner: d}); err != nil {
+	if err := b.config.Stream.Submit(ctx, from, cmd, replica.Token{Owner: d}); err != nil {
 		return nil, err
 	}
 	select {

@@ -47,7 +47,8 @@ type Broker struct {
 	arrivals   *netio.Arrivals
 	calls      *hookcall.Watcher
 	proof      claimProof
-	emqxLogged sync.Map // the prefixes that client.speaksEMQX has logged
+	lastOwn    atomic.Int64 // when a transaction of this node was last applied, on the clock of elapsed
+	emqxLogged sync.Map     // the prefixes that client.speaksEMQX has logged
 
 	usersChanged pace.Signal // wakes the goroutine followUsers after users or permissions have changed
 

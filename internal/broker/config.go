@@ -107,7 +107,8 @@ type Config struct {
 	Silent func() bool
 
 	// ConnectTimeout limits three waits: for CONNECT to arrive, for CONNECT to be ordered (reason code 0x88), and for a publish to find
-	// room in the stream (0x97). A login may take loginTimeouts times as long (0x97). Default 10 s.
+	// room in a stream that does not move (0x97). A login may take loginTimeouts times as long (0x97).
+	// Default 10 s.
 	ConnectTimeout time.Duration
 	// MaxKeepAlive is the longest keep alive of MQTT 5 clients, and is also given to clients that ask for no keep alive. 0 means no limit.
 	// New sets no default; the command line's default is 3,600 s.

@@ -79,6 +79,9 @@ func (d *dispatcher) Applied(results []replica.Result) {
 	for i := range results {
 		r := &results[i]
 		d.clock = streamClock{r.Time, d.now}
+		if r.Own && d.broker.lastOwn.Load() != d.now {
+			d.broker.lastOwn.Store(d.now)
+		}
 		if r.Drops != nil {
 			d.broker.recordDrops(r)
 		}

@@ -39,7 +39,9 @@ func (b *Broker) PublishAs(ctx context.Context, clientID string, m replica.Messa
 	}
 	cmd := &replica.Publish{Connection: c.number, Message: m}
 	b.markBirth(cmd)
-	done, err := b.command(ctx, cmd)
+
+	// Under the node's own key, a long message would delay its ticks and proofs.
+	done, err := b.commandFrom(ctx, c.streamKey, cmd)
 	switch {
 	case err != nil:
 		return Ordered{}, err

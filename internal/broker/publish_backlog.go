@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // backlog holds a client's commands while the stream has no room for them. A goroutine submits them in order, and runs while the backlog is
@@ -29,7 +30,7 @@ type postponed struct {
 	cmd      replica.Command
 	token    replica.Token
 	size     int
-	deadline time.Time // when a publish is refused if it is still not submitted; zero for other commands
+	deadline time.Time // the earliest time at which a publish is refused; zero for other commands
 }
 
 func (b *backlog) add(p postponed) {
@@ -82,8 +83,9 @@ func (b *backlog) await(bytes int) {
 	}
 }
 
-// submitOne submits a postponed command. It gives up on a CONNECT when its client has left, and on a publish after its deadline,
-// which is then answered with 0x97 (docs/reference/semantics.md, "Publishing"). It gives up on other commands only when the broker stops.
+// submitOne submits a postponed command. It gives up on a CONNECT when its client has left, and on a
+// publish if nothing is ordered, which is then answered with 0x97 (docs/reference/semantics.md,
+// "Overload"). It gives up on other commands only when the broker stops.
 func (c *client) submitOne(p postponed) {
 	if !c.announced.Load() {
 		return // the client's CONNECT was never submitted, so its other commands would have no effect
@@ -94,11 +96,36 @@ func (c *client) submitOne(p postponed) {
 		ctx, from = c.ctx, *c.handshake.connectKey
 	case !p.deadline.IsZero():
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, p.deadline)
+		ctx, cancel = c.whileOrdering(p.deadline)
 		defer cancel()
 	}
 	if c.broker.config.Stream.Submit(ctx, from, p.cmd, p.token) != nil {
 		c.giveUpOn(p)
+	}
+}
+
+// whileOrdering returns the context in which a publish waits for room. After the deadline, it ends if
+// the client has left, or if no transaction of this node has been applied for Config.ConnectTimeout. So a
+// node that is merely slow refuses nothing.
+func (c *client) whileOrdering(deadline time.Time) (context.Context, context.CancelFunc) {
+	b := c.broker
+	ctx, cancel := context.WithCancel(b.quit)
+
+	timer := time.AfterFunc(time.Until(deadline), func() {
+		defer cancel()
+		stop := context.AfterFunc(c.ctx, cancel)
+		defer stop()
+
+		for {
+			left := b.config.ConnectTimeout - time.Duration(b.elapsed()-b.lastOwn.Load())
+			if left <= 0 || !pace.Sleep(ctx, left) {
+				return
+			}
+		}
+	})
+	return ctx, func() {
+		timer.Stop()
+		cancel()
 	}
 }
 

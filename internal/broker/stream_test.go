@@ -39,7 +39,9 @@ type fakeStream struct {
 	bound   int // transactions that may wait
 	stalled bool
 	quorum  bool
-	sealed  bool // what waits has gone into events
+	slow    bool     // publishes find no room, though other commands do
+	lastKey fair.Key // of the last Submit
+	sealed  bool     // what waits has gone into events
 	stopped bool
 	lag     time.Duration // how long Stalled takes, as on a busy machine
 }
@@ -83,11 +85,12 @@ func (s *fakeStream) seal() { s.set(func() { s.sealed = true }) }
 func (s *fakeStream) limit(bound int) { s.set(func() { s.bound = bound }) }
 
 // Submit implements broker.Stream.
-func (s *fakeStream) Submit(ctx context.Context, _ fair.Key, cmd replica.Command, token replica.Token) error {
+func (s *fakeStream) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
 	stop := context.AfterFunc(ctx, func() { s.set(func() {}) })
 	defer stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.lastKey = from
 	for ctx.Err() == nil {
 		if err := s.add(cmd, token); !errors.Is(err, errFull) {
 			return err
@@ -105,10 +108,11 @@ func (s *fakeStream) TrySubmit(_ fair.Key, cmd replica.Command, token replica.To
 }
 
 func (s *fakeStream) add(cmd replica.Command, token replica.Token) error {
+	_, publish := cmd.(*replica.Publish)
 	switch {
 	case s.stopped:
 		return errStopped
-	case len(s.waiting) >= s.bound:
+	case len(s.waiting) >= s.bound, s.slow && publish:
 		return errFull
 	}
 	_, connect := cmd.(*replica.Connect)

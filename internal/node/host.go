@@ -68,6 +68,7 @@ func NewHost(cfg Config, network Network) (*Host, error) {
 	n.network = network
 	h := &Host{shared: n.shared}
 	h.present.Store(n)
+	h.pool.Pace(h.Quorum)
 	return h, nil
 }
 

@@ -325,6 +325,17 @@ var linearCommands = map[string]costlyCommand{
 	"Piece begins a long message": func(_ *priced, n int) replica.Command {
 		return &replica.Piece{Total: n << 14, Data: make([]byte, replica.PieceSize)}
 	},
+	"Fragment begins a long command": func(_ *priced, n int) replica.Command {
+		return &replica.Fragment{Span: replica.Span{Total: n << 14, Data: []byte{1}}}
+	},
+	"Part begins a long command": func(_ *priced, n int) replica.Command {
+		return &replica.Part{Span: replica.Span{Total: n << 14, Data: []byte{1}}}
+	},
+	"Fragment completes many filters": func(p *priced, n int) replica.Command {
+		whole := subscription(1, series(n, "%d")...).Append(nil)
+		p.must(0, fragmentOf(whole, 0, len(whole)-1))
+		return fragmentOf(whole, len(whole)-1, len(whole))
+	},
 	"Import to sleepers": func(p *priced, n int) replica.Command {
 		p.sleepers(n, "t")
 		return &replica.Import{Name: "b", Term: p.bridge(), Message: news().Message}

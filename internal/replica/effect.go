@@ -176,7 +176,7 @@ type Result struct {
 	Collected int
 	// Own is true if this node submitted the transaction since it started. Token is then the token that it was submitted with. Own results
 	// arrive once each, in the order of submission, and never with the outcome Ignored. The state machine leaves both fields zero; package
-	// node sets them.
+	// node sets them. Of a command in pieces, fragments or parts, only the last result has the token.
 	Own   bool
 	Token Token
 

@@ -59,6 +59,7 @@ func (p *Pool) FillSlowly(payload []byte, incarnation uint64, limit, enough int)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
+	p.followLimit(limit)
 	payload = p.appendAnswer(payload, p.incarnation.Load())
 	s := p.newSpace(limit, enough)
 	s.used = len(payload)

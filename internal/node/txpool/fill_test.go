@@ -158,7 +158,9 @@ func TestFillUsesSmallEventsWell(t *testing.T) {
 		submit func(*rig)
 	}{
 		"longest message": {16 << 20, func(r *rig) { r.publish(1, 16<<20) }},
-		"will":            {60_000, func(r *rig) { r.command(&replica.Connect{Connection: 99, ClientID: "w", Will: will}) }},
+		"will": {60_000, func(r *rig) {
+			r.command(&replica.Connect{Connection: 99, ClientID: "w", Will: will})
+		}},
 		"resubmitted": {560_000, func(r *rig) {
 			r.publish(1, 60_000)
 			r.publish(2, 500_000)

@@ -14,6 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/histogram"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // transactionOverhead is added to each transaction's size in the pool. It stands for the memory needed to track the transaction, so
@@ -25,6 +26,7 @@ const transactionOverhead = 256
 const workFlight = 4 * time.Millisecond
 
 // credit is how many bytes, with overhead, a client that submits little may send ahead of clients that always have commands waiting.
+// It is less while events are small; see creditEvents.
 const credit = 1 << 20
 
 // runCost is how many bytes, with overhead, a busy client sends in a row. That is faster, since its commands lie together in memory.
@@ -43,6 +45,7 @@ type Pool struct {
 	stopped     atomic.Bool
 	start       time.Time // transaction.since and transaction.flown count from here
 	latency     histogram.Recorder
+	pacing      pacing
 	filled      []Follower // the Followers of the last Fill; only the goroutine that calls Fill uses it
 
 	mu        sync.Mutex
@@ -90,6 +93,7 @@ func New(bytes int, wake func()) *Pool {
 		waiting: fair.NewQueue[transaction](credit),
 		flying:  container.FIFO[transaction]{Keep: 1 << 14},
 		window:  window{size: firstWindow},
+		pacing:  pacing{quorum: func() bool { return false }, held: map[fair.Key]pace.Signal{}},
 	}
 	p.waiting.ServeRuns(runCost)
 	return p
@@ -180,6 +184,7 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 			continue
 		}
 		if r.Collected > 0 {
+			r.Own = true
 			p.partApplied(r.Collected)
 			continue
 		}
@@ -200,6 +205,7 @@ func (p *Pool) complete(results []replica.Result, self int) (news bool) {
 		p.popFlying()
 	}
 	p.room.giveAll(freed)
+	p.updateCrowded()
 	opened := p.window.opens() || held && !p.bulk.shut()
 	p.news = p.news || opened && held
 	return opened

@@ -13,7 +13,7 @@ import (
 
 // Errors of Submit and TrySubmit.
 var (
-	// ErrFull: the pool is full.
+	// ErrFull: the pool is full, or holds back this client.
 	ErrFull = errors.New("limit on unordered commands reached")
 	// ErrStopped: the node has stopped.
 	ErrStopped = errors.New("node stopped")
@@ -97,13 +97,25 @@ func publishSize(cmd replica.Command) int {
 // is room or ctx is done, but not until the command is ordered. The applier's Consumer later gets a replica.Result that has Own set and
 // carries the token. Clients are served fairly. Commands that one goroutine submits for a client take effect in that order.
 func (p *Pool) Submit(ctx context.Context, from fair.Key, cmd replica.Command, token replica.Token) error {
-	return p.submit(from, cmd, token, func(cost int64) error { return p.room.take(ctx, from, cost) })
+	if err := p.awaitRelease(ctx, from, cmd); err != nil {
+		return err
+	}
+
+	return p.submit(from, cmd, token, func(cost int64) error {
+		if p.takeReserve(from, cost) {
+			return nil
+		}
+		return p.room.take(ctx, from, cost)
+	})
 }
 
 // TrySubmit submits a command without waiting. It returns ErrFull if there is no room.
 func (p *Pool) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error {
 	return p.submit(from, cmd, token, func(cost int64) error {
-		if !p.room.tryTake(from, cost) {
+		if p.holdBack(from, cmd) != nil {
+			return ErrFull
+		}
+		if !p.room.tryTake(from, cost) && !p.takeReserve(from, cost) {
 			return ErrFull
 		}
 		return nil
@@ -129,6 +141,7 @@ func (p *Pool) put(from fair.Key, t *transaction) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes += int(t.cost)
+	p.updateCrowded()
 	held := p.bulk.shut() && !p.waits()
 	if t.end && t.work > 0 {
 		p.waiting.Spread(from, int64(t.cost))

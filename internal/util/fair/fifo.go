@@ -19,6 +19,7 @@ type fifo[T any] struct {
 	all   []request[T]
 	spare *sync.Pool // large empty slices, shared by the fifos of a Queue; nil: they are not reused
 	head  int        // index of the first request in all
+	cost  int64      // of all requests
 }
 
 func (f *fifo[T]) len() int { return len(f.all) - f.head }
@@ -36,10 +37,12 @@ func (f *fifo[T]) push(r request[T]) {
 		}
 	}
 	f.all = append(f.all, r)
+	f.cost += r.cost
 }
 
 // pop removes the first request. There must be one.
 func (f *fifo[T]) pop() {
+	f.cost -= f.front().cost
 	f.all[f.head] = request[T]{}
 	f.head++
 	f.recycle()
@@ -49,6 +52,7 @@ func (f *fifo[T]) pop() {
 func (f *fifo[T]) remove(matches func(*T) bool) (value T, ok bool) {
 	for at := len(f.all) - 1; at >= f.head; at-- {
 		if value = f.all[at].value; matches(&value) {
+			f.cost -= f.all[at].cost
 			f.all = slices.Delete(f.all, at, at+1)
 			f.recycle()
 			return value, true

@@ -3,6 +3,12 @@ package fair
 // notQueued is the index of a flow that is not in its parent's heap.
 const notQueued = -1
 
+// headStart is how far the start time of a child that was idle may be before its parent's time.
+type headStart struct {
+	current uint64 // see Queue.LimitCredit
+	most    uint64
+}
+
 // flow is a node of the scheduler's tree: the root, a user, an address, or a client. Its times are virtual: they advance by the cost of
 // each request that is served. Of a flow's children, the one with the earliest start time is served first.
 type flow[T any] struct {
@@ -16,8 +22,8 @@ type flow[T any] struct {
 
 	requests fifo[T] // only clients have requests
 
-	credit   uint64     // head start of a child that was idle: its start time may be this far before the field now
-	now      uint64     // current virtual time: the start time of the child served last, or later (see age); initially credit
+	credit   *headStart // shared by all flows of a queue
+	now      uint64     // virtual time: the start of the child served last, or later (see age); at first credit.most
 	aged     uint64     // the cost that was too small to advance now; see age
 	latest   uint64     // highest finish time of any child
 	spread   uint64     // the earliest start time of the next child that is passed to Queue.Spread
@@ -29,14 +35,14 @@ type flow[T any] struct {
 func (f *flow[T]) child(level map[Key]*flow[T], key Key) *flow[T] {
 	c := level[key]
 	if c == nil {
-		c = &flow[T]{key: key, parent: f, blur: f.blur, index: notQueued, credit: f.credit, now: f.credit}
+		c = &flow[T]{key: key, parent: f, blur: f.blur, index: notQueued, credit: f.credit, now: f.credit.most}
 		level[key] = c
 	}
 	return c
 }
 
 // beforeDrop advances the parent's time past this flow's finish time, so that a flow gains nothing by being dropped and created again.
-func (f *flow[T]) beforeDrop() { f.parent.now = max(f.parent.now, f.finish+f.credit) }
+func (f *flow[T]) beforeDrop() { f.parent.now = max(f.parent.now, f.finish+f.credit.current) }
 
 func (f *flow[T]) waiting() bool { return f.index != notQueued }
 
@@ -65,7 +71,7 @@ func (f *flow[T]) enqueue() {
 }
 
 // due returns the start time for a request that arrives now, given the finish time of the child's last request.
-func (f *flow[T]) due(finish uint64) uint64 { return max(f.now-f.credit, finish) }
+func (f *flow[T]) due(finish uint64) uint64 { return max(f.now-f.credit.current, finish) }
 
 // served charges the cost of a served request to a waiting client and its ancestors.
 func (f *flow[T]) served(cost uint64) {
@@ -79,6 +85,9 @@ func (f *flow[T]) served(cost uint64) {
 			continue
 		}
 		f.start = f.finish
+		if f.credit.current < f.credit.most {
+			f.start = p.due(f.finish) // it may have begun to wait with a longer head start
+		}
 		p.down(f.index)
 	}
 }

@@ -22,13 +22,27 @@ type Queue[T any] struct {
 // NewQueue returns an empty queue. The argument credit is a head start: a client that returns after a pause may be served requests of that
 // total cost before it has to wait for the others.
 func NewQueue[T any](credit int64) *Queue[T] {
-	root := &flow[T]{credit: uint64(credit), now: uint64(credit)}
+	root := &flow[T]{credit: &headStart{current: uint64(credit), most: uint64(credit)}, now: uint64(credit)}
 	return &Queue[T]{root: root, users: map[Key]*flow[T]{}, addresses: map[Key]*flow[T]{}, clients: map[Key]*flow[T]{}}
 }
 
 // ServeRuns lets a busy client be served requests of about this cost in a row, which is faster than changing clients after each. The cost
 // must be a power of two. Call it before the first Push.
 func (q *Queue[T]) ServeRuns(cost uint64) { q.root.blur = cost - 1 }
+
+// LimitCredit changes the head start, also for clients that wait. It never exceeds that of NewQueue.
+func (q *Queue[T]) LimitCredit(credit int64) {
+	q.root.credit.current = min(uint64(credit), q.root.credit.most)
+}
+
+// Costs returns the cost of a client's first waiting request, and that of all of them.
+func (q *Queue[T]) Costs(key Key) (first, all int64) {
+	f := q.clients[key]
+	if f == nil || f.requests.len() == 0 {
+		return 0, 0
+	}
+	return f.requests.front().cost, f.requests.cost
+}
 
 // Len returns the number of waiting requests.
 func (q *Queue[T]) Len() int { return q.count }

@@ -24,6 +24,18 @@ func (s *Semaphore) TryAcquire(key Key, n int64) bool {
 	return s.take(key, n)
 }
 
+// Overdraw acquires n units ahead of all waiters, unless the semaphore's size would then be exceeded by
+// more than most. It reports whether it did.
+func (s *Semaphore) Overdraw(n, most int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.free+most < n {
+		return false
+	}
+	s.free -= n
+	return true
+}
+
 // take acquires n if it is free and no waiter comes first. The caller holds mu.
 func (s *Semaphore) take(key Key, n int64) bool {
 	if s.free < n || !s.waiting.Ahead(key) {
