@@ -56,13 +56,13 @@ func (t *Transport) handleIncoming(ctx context.Context, conn *quic.Conn) {
 
 // answerHello reads the peer's hello and sends this node's, on a connection that the peer opened, and offers the resulting link.
 func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, p.t.cfg.HandshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.t.exchangeTimeout(conn))
 	defer cancel()
 	stream, err := conn.AcceptStream(ctx)
 	if err != nil {
 		return fmt.Errorf("accept stream: %w", err)
 	}
-	p.t.setHelloDeadline(stream)
+	_ = stream.SetDeadline(time.Now().Add(p.t.exchangeTimeout(conn)))
 	theirs, err := readHello(stream)
 	if err != nil {
 		return fmt.Errorf("read hello: %w", err)
@@ -80,6 +80,28 @@ func (p *peer) answerHello(ctx context.Context, conn *quic.Conn) error {
 // linger waits until the peer closes the connection, but no longer than Config.HandshakeTimeout.
 func (t *Transport) linger(conn *quic.Conn) { pace.Sleep(conn.Context(), t.cfg.HandshakeTimeout) }
 
-func (t *Transport) setHelloDeadline(stream *quic.Stream) {
-	_ = stream.SetDeadline(time.Now().Add(t.cfg.HandshakeTimeout))
+// slowHandshake is the factor by which Config.HandshakeTimeout is extended for a member whose packets
+// may wait for seconds in a full buffer.
+const slowHandshake = 3
+
+// exchangeTimeout returns how long to wait for a hello or a request. The peer can influence the
+// round-trip time, so its effect is limited.
+func (t *Transport) exchangeTimeout(conn *quic.Conn) time.Duration {
+	return min(t.cfg.HandshakeTimeout+3*conn.ConnectionStats().SmoothedRTT, slowHandshake*t.cfg.HandshakeTimeout)
+}
+
+// listenConfig returns the configuration of incoming connections. Only members' addresses get the
+// time for a slow handshake, since each handshake takes up a place at the entrance.
+func (t *Transport) listenConfig() *quic.Config {
+	const streams = 1 + peerRequests // the extra stream carries the messages
+
+	general := t.quicConfig(streams)
+	general.GetConfigForClient = func(info *quic.ClientInfo) (*quic.Config, error) {
+		config := t.quicConfig(streams)
+		if t.whoseAddress(addrPort(info.RemoteAddr)) >= 0 {
+			config.HandshakeIdleTimeout *= slowHandshake
+		}
+		return config, nil
+	}
+	return general
 }

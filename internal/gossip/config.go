@@ -77,6 +77,7 @@ type Config struct {
 	// Defaults 1 s and 5 s.
 	KeepAlive, IdleTimeout time.Duration
 	// HandshakeTimeout limits the TLS handshake, and then the exchange of hellos. Default 3 s.
+	// A member on a slow link gets up to three times as long.
 	HandshakeTimeout time.Duration
 	// Penalty is how long a peer that misbehaved is blocked. It doubles with each offence, up to MaxPenalty, and is reset when the
 	// peer has behaved for MaxPenalty. Defaults 10 s and 10 min.

@@ -28,10 +28,14 @@ func (p *peer) dial(ctx context.Context) {
 		b.Min = min(2*b.Min, b.Max)
 		pause = b.Next()
 	}
-	for p.await(ctx, pause, &b) {
-		if err := p.connect(ctx); err != nil && ctx.Err() == nil {
+
+	// Short attempts soon get past a dead address, and long ones get through a full buffer.
+	for patient := false; p.await(ctx, pause, &b); {
+		err := p.connect(ctx, patient)
+		if err != nil && ctx.Err() == nil {
 			p.dialFailed(err, &b)
 		}
+		patient = err != nil && !patient
 		pause = max(b.Next(), p.blockedFor())
 	}
 }
@@ -71,9 +75,14 @@ func (how ending) adjust(b *pace.Backoff) {
 }
 
 // connect opens a connection and exchanges hellos. It becomes the peer's link, unless an existing link takes precedence.
-func (p *peer) connect(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, p.t.cfg.HandshakeTimeout)
+func (p *peer) connect(ctx context.Context, patient bool) error {
+	config := p.t.quicConfig(peerRequests)
+	if patient {
+		config.HandshakeIdleTimeout *= slowHandshake
+	}
+	ctx, cancel := context.WithTimeout(ctx, config.HandshakeIdleTimeout)
 	defer cancel()
+
 	p.mu.Lock()
 	p.cancelDial = cancel
 	p.mu.Unlock()
@@ -83,24 +92,24 @@ func (p *peer) connect(ctx context.Context) error {
 	}
 	p.setResolved(all)
 	addr := net.UDPAddrFromAddrPort(all[rand.IntN(len(all))]) // a random address, so that all are tried over time
-	conn, err := p.t.quic.Dial(ctx, addr, p.clientTLS(addr), p.t.quicConfig(peerRequests))
+	conn, err := p.t.quic.Dial(ctx, addr, p.clientTLS(addr), config)
 	if err != nil {
 		return fmt.Errorf("dial: %w", err)
 	}
 	if p.latestLink() != nil { // the peer's own connection came first, and the peer does not know of this one yet
 		return conn.CloseWithError(codeReplaced, "another connection is in use")
 	}
-	return p.sendHello(conn)
+	return p.sendHello(conn, max(config.HandshakeIdleTimeout, p.t.exchangeTimeout(conn)))
 }
 
 // sendHello exchanges hellos on a connection that this node opened, and offers the resulting link.
-func (p *peer) sendHello(conn *quic.Conn) error {
+func (p *peer) sendHello(conn *quic.Conn, timeout time.Duration) error {
 	stream, err := conn.OpenStream()
 	if err != nil {
 		_ = conn.CloseWithError(codeUnresponsive, "no stream")
 		return fmt.Errorf("open stream: %w", err)
 	}
-	p.t.setHelloDeadline(stream)
+	_ = stream.SetDeadline(time.Now().Add(timeout))
 	mine := p.t.hello(p.nextGeneration())
 	if err = writeHello(stream, mine); err != nil {
 		_ = conn.CloseWithError(codeUnresponsive, "the hello could not be sent")

@@ -91,7 +91,7 @@ func (p *peer) serveFoundingBook(conn *quic.Conn) {
 	if err != nil || !p.mayAsk(conn) {
 		return
 	}
-	p.serveStream(conn, stream, func(request []byte, r *reply) error {
+	p.serveStream(conn, stream, &bulkWindow{}, func(request []byte, r *reply) error {
 		if string(request) != foundingRequest {
 			return errElsewhere
 		}
@@ -107,7 +107,7 @@ func (p *peer) serveFoundingBook(conn *quic.Conn) {
 // askFoundingBook asks the peer for its founding book and whether it has events. The book must have the hash that the peer's
 // hello named. The error wraps errAnswer if the answer is malformed.
 func (p *peer) askFoundingBook(conn *quic.Conn, hash [sha256.Size]byte) (book *addressbook.Book, holds bool, err error) {
-	ctx, cancel := context.WithTimeout(conn.Context(), p.t.cfg.HandshakeTimeout)
+	ctx, cancel := context.WithTimeout(conn.Context(), p.t.exchangeTimeout(conn))
 	defer cancel()
 	a, err := sendRequest(ctx, conn, []byte(foundingRequest))
 	if err != nil {

@@ -14,10 +14,15 @@ import (
 const (
 	// A link is lossy if it has sampleLosses losses within samplePackets packets. Losses within one congestion window count once.
 	sampleLosses, samplePackets = 3, 2000
-	// repeatPackets is for how many packets a link repeats before it measures anew, and for how many it rests if repeating did not help.
+	// repeatPackets is for how many packets a link repeats before it measures anew, and for how many it
+	// rests if repeating did not help. A link with few packets repeats for at most repeatFor.
 	repeatPackets = 20_000
-	// A round trip that takes queueDelay longer than twice the shortest shows that the link has no room for copies.
+	repeatFor     = time.Minute
+	// A round trip shows a queue if it exceeds the shortest by queueDelay, plus the shortest itself up
+	// to another queueDelay, since long paths vary more.
 	queueDelay = 40 * time.Millisecond
+	// fullFor is how long a link counts as full after a sign of congestion.
+	fullFor = 5 * time.Second
 )
 
 // watchLosses has a link's datagrams repeated when that helps, until stop is called.
@@ -26,7 +31,7 @@ func (p *peer) watchLosses(l *link) (stop func()) {
 	if !ok {
 		return func() {}
 	}
-	r := &repeater{conn: l.conn, counters: &p.counters}
+	r := &repeater{conn: l.conn, counters: &p.counters, all: &p.t.fullLinks}
 	p.t.repeaters.Store(to.AddrPort(), r)
 	return func() { p.t.repeaters.CompareAndDelete(to.AddrPort(), r) }
 }
@@ -40,7 +45,8 @@ func (t *Transport) sendsTwice(to *net.UDPAddr, bytes int) bool {
 	r := found.(*repeater)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.update(r.conn.ConnectionStats()); r.on {
+	r.update(time.Now(), r.conn.ConnectionStats())
+	if r.on {
 		r.counters.bytesRepeated.Add(uint64(bytes))
 	}
 	return r.on
@@ -50,6 +56,7 @@ func (t *Transport) sendsTwice(to *net.UDPAddr, bytes int) bool {
 type repeater struct {
 	conn     *quic.Conn
 	counters *counters
+	all      *fullLinks
 
 	mu             sync.Mutex // guards the following
 	on             bool
@@ -59,28 +66,76 @@ type repeater struct {
 	packetsPerLoss uint64 // in the sample that turned repeating on
 	bytesLost      uint64 // at the last update; QUIC's count of lost packets would include ECN's marks of congestion
 	bytesSent      uint64 // at the last loss that was counted
+
+	began     time.Time // when repeating began
+	fullUntil time.Time // repeating must not begin earlier
 }
 
 // update takes the connection's current statistics.
-func (r *repeater) update(s quic.ConnectionStats) {
+func (r *repeater) update(now time.Time, s quic.ConnectionStats) {
 	if !r.on && r.losses == 0 {
 		r.firstPacket = s.PacketsSent
 	}
-	if s.BytesLost > r.bytesLost && s.BytesSent-r.bytesSent >= s.CongestionWindow {
-		r.losses, r.bytesSent = r.losses+1, s.BytesSent
-	}
+	lost := s.BytesLost > r.bytesLost
 	r.bytesLost = s.BytesLost
+	if lost && s.BytesSent-r.bytesSent >= s.CongestionWindow {
+		r.losses++
+		r.bytesSent = s.BytesSent
+	}
+
 	sent, sampled := s.PacketsSent, s.PacketsSent-r.firstPacket
-	lossy, queueing := r.losses >= sampleLosses, s.SmoothedRTT > 2*s.MinRTT+queueDelay
+	lossy := r.losses >= sampleLosses
+	// A small buffer is full too briefly to raise the average, but it is full when it drops a packet.
+	longest := s.MinRTT + queueDelay + min(s.MinRTT, queueDelay)
+	queueing := s.SmoothedRTT > longest || lost && s.LatestRTT > longest
+	useless := r.on && lossy && sampled/r.losses < 2*r.packetsPerLoss
+	if queueing || useless {
+		r.fullUntil = now.Add(fullFor)
+		r.all.add(now, r)
+	}
+
 	switch {
-	case r.on && (queueing || lossy && sampled/r.losses < 2*r.packetsPerLoss): // congestion, which copies make worse
-		r.on, r.untilPacket = false, sent+repeatPackets
-	case r.on && sent >= r.untilPacket:
+	case r.on && (queueing || useless): // congestion, which copies make worse
 		r.on = false
+		r.untilPacket = sent + repeatPackets
+	case r.on && (sent >= r.untilPacket || now.Sub(r.began) > repeatFor || r.all.several(now)):
+		r.on = false
+		r.untilPacket = sent
+	case r.on && r.losses >= 2*sampleLosses: // a new sample, or a good past would hide new congestion
 	case r.on || sampled <= samplePackets && !lossy: // the sample goes on
 		return
-	case sampled <= samplePackets && !queueing && sent >= r.untilPacket: // lossy; the sample spans the gaps between its losses
-		r.on, r.untilPacket, r.packetsPerLoss = true, sent+repeatPackets, sampled/(sampleLosses-1)
+	case sampled <= samplePackets && sent >= r.untilPacket && now.After(r.fullUntil) && !r.all.several(now):
+		r.on = true
+		r.began = now
+		r.untilPacket = sent + repeatPackets
+		r.packetsPerLoss = sampled / (sampleLosses - 1) // the sample spans the gaps between its losses
 	}
 	r.firstPacket, r.losses = sent, 0
+}
+
+// fullLinks notices when two links are congested at once. The bottleneck is then likely this node's
+// own, and copies on any link would add to it. A single link shows only that its peer is slow.
+type fullLinks struct {
+	mu       sync.Mutex // guards the following
+	latest   *repeater
+	latestAt time.Time
+	otherAt  time.Time // when a link other than latest was last congested
+}
+
+// add records that a link is congested.
+func (f *fullLinks) add(now time.Time, r *repeater) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	if r != f.latest {
+		f.otherAt = f.latestAt
+	}
+	f.latest, f.latestAt = r, now
+}
+
+// several reports whether more than one link counts as full.
+func (f *fullLinks) several(now time.Time) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return now.Sub(f.otherAt) < fullFor
 }

@@ -29,7 +29,7 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 		{"random loss, and no room for copies", path{0.01, rtt}, path{0.0001, 10 * rtt}, 1, 0, 0.001},
 		{"a long queue already", path{0.01, 10 * rtt}, path{0, rtt}, 1, 0, 0},
 	} {
-		var r repeater
+		r := repeater{all: &fullLinks{}}
 		random, s, now, repeated := rand.New(rand.NewPCG(1, 2)), quic.ConnectionStats{MinRTT: rtt, CongestionWindow: 12 * size}, c.once, 0.0
 		losing := 0
 		for s.PacketsSent = range uint64(packets) {
@@ -39,7 +39,7 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 			if s.BytesSent += size; losing > 0 {
 				s.BytesLost, losing = s.BytesLost+size, losing-1
 			}
-			r.update(s)
+			r.update(timeOfPacket(s, time.Millisecond), s)
 			if now = c.once; r.on {
 				now, repeated = c.twice, repeated+1.0/packets
 			}
@@ -53,7 +53,7 @@ func TestRepeatsWhereItHelps(t *testing.T) {
 // TestRepeatsWhenLossBegins: the clean time before the losses must not make the copies look useless.
 func TestRepeatsWhenLossBegins(t *testing.T) {
 	const clean = samplePackets - 100
-	var r repeater
+	r := repeater{all: &fullLinks{}}
 	var s quic.ConnectionStats
 	for s.PacketsSent = range uint64(repeatPackets) {
 		if s.BytesSent++; s.PacketsSent >= clean && (!r.on && s.PacketsSent%20 == 0 || s.PacketsSent%400 == 0) {
@@ -62,8 +62,73 @@ func TestRepeatsWhenLossBegins(t *testing.T) {
 		if s.CongestionWindow = 10; s.PacketsSent <= clean { // the first loss shrinks a large window
 			s.CongestionWindow = 1000
 		}
-		if r.update(s); r.on != (s.PacketsSent >= clean+40) {
+		if r.update(timeOfPacket(s, time.Millisecond), s); r.on != (s.PacketsSent >= clean+40) {
 			t.Fatalf("at packet %d repeating is %v", s.PacketsSent, r.on)
+		}
+	}
+}
+
+func timeOfPacket(s quic.ConnectionStats, each time.Duration) time.Time {
+	return time.Unix(0, 0).Add(time.Duration(s.PacketsSent) * each)
+}
+
+// thinLink is a link that sends 25 packets a second.
+type thinLink struct {
+	repeater
+	stats quic.ConnectionStats
+}
+
+// send loses one packet in lossEvery (0: none), while the queue has the given length. It returns the
+// number of copies.
+func (l *thinLink) send(packets, lossEvery int, queue time.Duration) (copies int) {
+	const rtt = 100 * time.Millisecond
+	s := &l.stats
+	s.MinRTT, s.SmoothedRTT = rtt, rtt
+	for i := 1; i <= packets; i++ {
+		s.PacketsSent++
+		s.LatestRTT = rtt
+		if lossEvery > 0 && i%lossEvery == 0 {
+			s.BytesLost++
+			s.LatestRTT += queue
+		}
+		l.update(timeOfPacket(*s, 40*time.Millisecond), *s)
+		if l.on {
+			copies++
+		}
+	}
+	return copies
+}
+
+func TestCopiesDoNotAddToCongestion(t *testing.T) {
+	const threePackets = 140 * time.Millisecond // at 256 kbit/s
+	newLink := func(all *fullLinks) *thinLink { return &thinLink{repeater: repeater{all: all}} }
+	repeating := func(all *fullLinks) *thinLink {
+		l := newLink(all)
+		if l.send(60, 20, 0) == 0 {
+			t.Fatal("no copies in spite of random loss")
+		}
+		return l
+	}
+
+	if copies := newLink(&fullLinks{}).send(1000, 20, threePackets); copies > 0 {
+		t.Errorf("%d copies into a small buffer that overflows", copies)
+	}
+	if copies := repeating(&fullLinks{}).send(10_000, 0, 0); copies > 60*25 {
+		t.Errorf("%d copies without measuring again", copies)
+	}
+
+	l := repeating(&fullLinks{})
+	l.send(1000, 0, 0)
+	if copies := l.send(400, 10, 0); copies > 100 {
+		t.Errorf("%d copies after congestion has begun", copies)
+	}
+
+	all := &fullLinks{}
+	l = repeating(all)
+	for full, want := range []int{1, 0} {
+		newLink(all).send(60, 20, threePackets)
+		if copies := l.send(1, 0, 0); copies != want {
+			t.Errorf("%d copies while %d other links are full", copies, full+1)
 		}
 	}
 }

@@ -28,7 +28,7 @@ const (
 	requestEvery = time.Second / 4
 )
 
-// serveChunk is how many bytes of an answer are written with one call.
+// serveChunk is how many bytes of an answer are written with one call at most.
 const serveChunk = 64 << 10
 
 // errRequest is wrapped by errors about a malformed request.
@@ -46,6 +46,7 @@ func (p *peer) serveRequests(l *link) {
 	defer requests.Wait()
 	// QUIC may admit a new stream before the handler of the last one has returned, so the channel running enforces peerRequests.
 	running := make(chan struct{}, peerRequests)
+	var bulk bulkWindow
 	for pace.Send(l.conn.Context(), running, struct{}{}) {
 		stream, err := l.conn.AcceptStream(l.conn.Context())
 		if err != nil {
@@ -54,7 +55,7 @@ func (p *peer) serveRequests(l *link) {
 		requests.Go(func() {
 			defer func() { <-running }()
 			if p.mayAsk(l.conn) {
-				p.serveStream(l.conn, stream, p.serveRequest)
+				p.serveStream(l.conn, stream, &bulk, p.serveRequest)
 			}
 		})
 	}
@@ -83,8 +84,8 @@ func (p *peer) mayAsk(conn *quic.Conn) bool {
 }
 
 // serveStream reads and answers a request, and closes both directions of the stream.
-func (p *peer) serveStream(conn *quic.Conn, stream *quic.Stream, serve func([]byte, *reply) error) {
-	_ = stream.SetReadDeadline(time.Now().Add(p.t.cfg.HandshakeTimeout))
+func (p *peer) serveStream(conn *quic.Conn, stream *quic.Stream, bulk *bulkWindow, serve func([]byte, *reply) error) {
+	_ = stream.SetReadDeadline(time.Now().Add(p.t.exchangeTimeout(conn)))
 	request, err := readRequest(stream)
 	stream.CancelRead(streamUnwanted)
 	switch {
@@ -97,7 +98,7 @@ func (p *peer) serveStream(conn *quic.Conn, stream *quic.Stream, serve func([]by
 		stream.CancelWrite(streamLate)
 		return
 	}
-	r := newReply(p, stream)
+	r := newReply(p, conn, stream, bulk)
 	if err = serve(request, r); err == nil {
 		err = r.finish()
 	}
@@ -159,16 +160,18 @@ func (p *peer) takeServeToken() chan struct{} {
 	return nil
 }
 
-// reply writes an answer in chunks, within Config.ServeRate.
+// reply writes an answer in chunks, within Config.ServeRate and the connection's bulkWindow.
 type reply struct {
-	p      *peer
-	stream *quic.Stream
-	buffer *bufio.Writer // collects the answer and passes it to Write
-	begun  bool          // data has been written to the stream
+	p       *peer
+	conn    *quic.Conn
+	stream  *quic.Stream
+	bulk    *bulkWindow
+	buffer  *bufio.Writer // collects the answer and passes it to Write
+	written int64         // bytes written to the stream
 }
 
-func newReply(p *peer, stream *quic.Stream) *reply {
-	r := &reply{p: p, stream: stream}
+func newReply(p *peer, conn *quic.Conn, stream *quic.Stream, bulk *bulkWindow) *reply {
+	r := &reply{p: p, conn: conn, stream: stream, bulk: bulk}
 	r.buffer = bufio.NewWriterSize(r, serveChunk)
 	_ = r.buffer.WriteByte(statusAnswered) // cannot fail: the buffer is empty
 	return r
@@ -176,19 +179,36 @@ func newReply(p *peer, stream *quic.Stream) *reply {
 
 // Write writes to the stream. It fails if the peer does not read for too long.
 func (r *reply) Write(b []byte) (n int, err error) {
-	for n < len(b) && err == nil {
-		chunk := b[n:min(len(b), n+serveChunk)]
-		if err = r.p.t.pacer.wait(r.stream.Context(), len(chunk)); err != nil {
-			break
+	for n < len(b) {
+		size := r.awaitWindow(min(len(b)-n, serveChunk))
+		if err := r.p.t.pacer.wait(r.stream.Context(), size); err != nil {
+			return n, err
 		}
-		r.begun = true
+
 		_ = r.stream.SetWriteDeadline(time.Now().Add(r.p.t.cfg.StallTimeout))
-		var written int
-		written, err = r.stream.Write(chunk)
+		written, err := r.stream.Write(b[n : n+size])
 		n += written
+		r.written += int64(written)
 		r.p.bytesServed.Add(uint64(written))
+		if err != nil {
+			return n, err
+		}
 	}
-	return n, err
+	return n, nil
+}
+
+// awaitWindow waits until the link has room, and returns how many of the wanted bytes to write.
+func (r *reply) awaitWindow(wanted int) int {
+	if r.written < shortAnswer {
+		return min(wanted, shortAnswer-int(r.written))
+	}
+
+	r.stream.SetPriority(bulkUrgency, true)
+	size, pause := r.bulk.grant(time.Now(), r.conn.ConnectionStats(), wanted)
+	if pause > 0 {
+		pace.Sleep(r.stream.Context(), pause)
+	}
+	return size
 }
 
 // finish writes the rest of the answer and ends it.
@@ -201,7 +221,7 @@ func (r *reply) finish() error {
 
 // refuse sends the peer the reason for a refusal, or aborts an answer that has begun.
 func (r *reply) refuse(reason error) {
-	if !r.begun {
+	if r.written == 0 {
 		text := reason.Error()
 		_, err := r.Write(append([]byte{statusRefused}, text[:min(len(text), maxRefusal)]...))
 		if err == nil && r.stream.Close() == nil {

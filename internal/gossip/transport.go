@@ -6,7 +6,7 @@
 // rule decides which of two connections is kept. docs/internals/wire.md describes the protocol.
 //
 // Peers can also request large data. Each request has its own stream, and its answer comes at a limited rate, so that messages have
-// priority.
+// priority (bulk.go).
 //
 // Nothing is stored for a disconnected peer, and the queue for a slow one is bounded. Consensus recovers lost messages by comparing
 // what the members know. On Linux, datagrams are sent twice while a link loses packets (repeat.go).
@@ -77,6 +77,7 @@ type Transport struct {
 
 	quic      *quic.Transport // set by Run
 	repeaters sync.Map        // the *repeater of each link, by the peer's netip.AddrPort
+	fullLinks fullLinks
 
 	serving chan struct{} // a token for each request being served, except each peer's first
 	pacer   pacer         // limits the rate of all answers together
@@ -130,7 +131,7 @@ func (t *Transport) Run(ctx context.Context) error {
 		ConnContext:         t.admit,
 		VerifySourceAddress: func(net.Addr) bool { return t.entrance.crowded(time.Now()) },
 	}
-	listener, err := t.quic.Listen(t.serverTLS(), t.quicConfig(1+peerRequests)) // the extra stream carries the messages
+	listener, err := t.quic.Listen(t.serverTLS(), t.listenConfig())
 	if err != nil {
 		return fmt.Errorf("listen for peers: %w", err)
 	}

@@ -1,0 +1,101 @@
+package gossip
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/quic-go/quic-go"
+)
+
+// QUIC sends until packets are lost, so a long answer would fill the buffer of the slowest hop. That
+// buffer may hold seconds, and the events of all connections wait in it. So long answers are paced
+// by the round-trip time: they take what the link has left, and keep the queue short.
+const (
+	// shortAnswer is how many bytes of each answer are sent at once, with the priority of messages.
+	shortAnswer = 2 << 10
+	// bulkUrgency is the priority of the rest (RFC 9218). Messages have 3, and lower values go first.
+	bulkUrgency = 5
+
+	// bulkQueue is the delay that long answers may add to a round trip. On a long path they may add
+	// twice as much, or they would take many round trips to reach their speed.
+	bulkQueue = 100 * time.Millisecond
+	// leastWindow is how many bytes they may send in a round trip, however long the queue is.
+	leastWindow = 4 << 10
+	// leastPeriod takes the place of shorter round trips: a thin link needs that long to show a queue.
+	leastPeriod = 75 * time.Millisecond
+	// mostGrowth limits the factor by which the window grows in one period. Once a queue shows,
+	// lateGrowth does, since the queue is longer by then than the last round trip says.
+	mostGrowth, lateGrowth = 4.0, 1.25
+	// bulkIdle is after how long a pause the window is outdated.
+	bulkIdle = 5 * time.Second
+
+	// A delay that lasts for foreignAfter at the least window comes from other traffic or a new route.
+	// Up to mostForeign of it then counts as part of the path, so that answers do not starve.
+	foreignAfter = 5 * time.Second
+	mostForeign  = 300 * time.Millisecond
+)
+
+// bulkWindow paces the long answers on one connection. The zero value is ready for use.
+type bulkWindow struct {
+	mu       sync.Mutex    // guards the following
+	window   float64       // bytes per period
+	began    time.Time     // start of the current period
+	sent     int           // bytes in the current period
+	next     time.Time     // when the next chunk may be sent
+	lastRoom time.Time     // when the window was last above leastWindow
+	foreign  time.Duration // the delay that answers do not cause
+}
+
+// grant returns how many of the wanted bytes to send next, and how long to wait before that.
+func (w *bulkWindow) grant(now time.Time, s quic.ConnectionStats, wanted int) (bytes int, pause time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	period := max(cautiousRTT(s), leastPeriod)
+	switch {
+	case now.Sub(w.next) > bulkIdle:
+		w.window = leastWindow
+		w.lastRoom = now
+		w.began, w.sent = now, 0
+	case now.Sub(w.began) >= period:
+		w.resize(now, s, period)
+		w.began, w.sent = now, 0
+	}
+
+	bytes = min(wanted, int(w.window)/4)
+	w.sent += bytes
+	pause = max(w.next.Sub(now), -pacerSlack)
+	w.next = now.Add(pause + time.Duration(float64(period)*float64(bytes)/w.window))
+	return bytes, pause
+}
+
+// resize moves the window towards the size that causes just the allowed delay.
+func (w *bulkWindow) resize(now time.Time, s quic.ConnectionStats, period time.Duration) {
+	w.foreign = min(w.foreign, max(0, s.SmoothedRTT-s.MinRTT))
+	if now.Sub(w.lastRoom) > foreignAfter {
+		w.foreign = min(max(0, s.SmoothedRTT-s.MinRTT), mostForeign)
+	}
+	allowed := s.MinRTT + w.foreign + min(max(bulkQueue, s.MinRTT), 2*bulkQueue)
+
+	rtt := cautiousRTT(s)
+	growth := mostGrowth
+	if rtt > s.MinRTT+w.foreign+bulkQueue/4 {
+		growth = lateGrowth
+	}
+
+	used := float64(w.sent) * float64(period) / float64(now.Sub(w.began))
+	factor := float64(allowed) / float64(rtt)
+	if factor >= 1 { // a window that is not used neither grows nor shrinks
+		w.window = max(w.window, min(w.window, used)*min(growth, factor))
+	} else { // the next period will show the same queue again, so go half the way
+		w.window = max(leastWindow, min(w.window, 2*used)*math.Sqrt(factor))
+	}
+	if w.window > leastWindow {
+		w.lastRoom = now
+	}
+}
+
+// cautiousRTT returns a round-trip time that rises at once and falls slowly. By the latest sample
+// alone, each moment with an empty queue would cause a burst.
+func cautiousRTT(s quic.ConnectionStats) time.Duration { return max(s.LatestRTT, s.SmoothedRTT, 1) }
