@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -30,22 +29,13 @@ const (
 // along its right side) after the gap. If hashing a fetched segment results in that edge, the segment's entries and the edge before it are
 // correct. That earlier edge is then used to verify the next older segment.
 type Filler struct {
-	store    *Store
-	members  *rpc.Members
-	do       func(func(*replica.Machine)) error
-	question *rpc.Question[segmentRequest, segmentAnswer]
-	source   int // the member that is asked first, because it sent the last valid segment
-}
-
-// segmentRequest asks for the segment that contains an index.
-type segmentRequest struct {
-	Index uint64 `json:"index"`
-}
-
-// segmentAnswer is a member's segment. It is zero if the member has none.
-type segmentAnswer struct {
-	First uint64 `json:"first"`
-	Data  []byte `json:"data"`
+	store     *Store
+	members   *rpc.Members
+	do        func(func(*replica.Machine)) error
+	question  *rpc.Question[segmentRequest, segmentAnswer]
+	source    int               // the member that is asked first, because it sent the last valid segment
+	limit     int               // how many bytes to ask for at a time
+	slowUntil map[int]time.Time // by member: until when the others are asked first
 }
 
 // NewFiller returns the Filler of a store. The argument leavers returns the numbers under which the members that were removed last can be
@@ -54,17 +44,10 @@ func NewFiller(s *Store, members *rpc.Members, leavers func() []int, do func(fun
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leavers = leavers
-	return &Filler{store: s, members: members, do: do, question: rpc.Define(members, "segment", s.serve), source: -1}
-}
-
-func (s *Store) serve(_ context.Context, w *segmentRequest) (segmentAnswer, error) {
-	g, err := s.load(w.Index)
-	if _, gap := errors.AsType[*GapError](err); gap {
-		return segmentAnswer{}, nil
-	} else if err != nil {
-		return segmentAnswer{}, err
+	return &Filler{
+		store: s, members: members, do: do, question: rpc.DefineLong(members, "segment", s.serve),
+		source: -1, limit: leastPart, slowUntil: map[int]time.Time{},
 	}
-	return segmentAnswer{g.first, g.data}, nil
 }
 
 // wants reports whether the store would keep an index if it had it. The caller holds mu.
@@ -149,11 +132,14 @@ func (s *Store) nextGap() (gap Range, above, snapshot *segment) {
 	return Range{}, nil, nil
 }
 
+// Yield says whether gaps must wait, because the node needs its link to catch up.
+func (s *Store) Yield(on bool) { s.yielding.Store(on) }
+
 // Run fills gaps until ctx is done.
 func (f *Filler) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		gap, above, snapshot := f.store.nextGap()
-		if above == nil {
+		if above == nil || f.store.yielding.Load() {
 			pace.Sleep(ctx, pace.Next(tick))
 		} else if err := f.fill(ctx, gap, snapshot); err != nil && ctx.Err() == nil {
 			f.store.postpone(gap, above, err)
@@ -198,7 +184,7 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 		if left { // it is not among the f+1 who vouch for what cannot be proven
 			witnesses = &answers{gap: gap, edge: edge, enough: math.MaxInt}
 		}
-		p, err := f.question.One(ctx, member, &segmentRequest{gap.Last})
+		p, err := f.ask(ctx, member, gap)
 		if err != nil && (!left || len(offered.partial) < offered.enough && f.store.awaits(member, gap)) {
 			failure = err
 		}
@@ -223,16 +209,6 @@ func (f *Filler) fill(ctx context.Context, gap Range, above *segment) error {
 		return f.store.addFetched(g)
 	}
 	return fmt.Errorf("%w with the payloads that this node keeps", errNobody)
-}
-
-// peers returns the other members in the order in which they are asked.
-func (f *Filler) peers() []int {
-	peers := slices.DeleteFunc(slices.Clone(f.members.Numbers()), func(n int) bool { return n == f.members.Self() })
-	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-	if i := slices.Index(peers, f.source); i > 0 && rand.IntN(16) > 0 { // sometimes keep the random order, or a slow member would stay first
-		peers[0], peers[i] = peers[i], peers[0]
-	}
-	return peers
 }
 
 func (s *Store) addFetched(g *segment) error {

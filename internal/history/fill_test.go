@@ -184,10 +184,11 @@ func TestEveryAlteredByteOfAPieceIsRefused(t *testing.T) {
 	s.until(20)
 	store := s.open(small)
 	s.until(24)
-	p, err := store.serve(t.Context(), &segmentRequest{24})
+	p, err := store.serve(t.Context(), &segmentRequest{Index: 24})
 	must(t, err)
 	check := func(first uint64, data []byte) error {
-		_, err := (&Filler{store: store}).check(&answers{gap: Range{1, 24}, edge: s.m.Tree()}, &segmentAnswer{first, data})
+		offered := &answers{gap: Range{1, 24}, edge: s.m.Tree()}
+		_, err := (&Filler{store: store}).check(offered, &segmentAnswer{First: first, Data: data})
 		return err
 	}
 	must(t, check(p.First, p.Data))
@@ -221,7 +222,7 @@ func TestForgedPieceIsNotDecoded(t *testing.T) {
 		f, o := &Filler{store: Open(Config{Dir: t.TempDir()})}, &answers{gap: Range{1, 1}, edge: merkle.Edge{Size: size}, enough: 2}
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		taken, _ := f.check(o, &segmentAnswer{1, g.data})
+		taken, _ := f.check(o, &segmentAnswer{First: 1, Data: g.data})
 		runtime.ReadMemStats(&after)
 		if used := after.TotalAlloc - before.TotalAlloc; taken != nil || used > uint64(len(g.data)) {
 			t.Errorf("taken: %t; %d bytes allocated for %d", taken != nil, used, len(g.data))

@@ -71,6 +71,7 @@ type Store struct {
 
 	erasures atomic.Bool // true if the map erased is not empty
 	leaving  atomic.Bool // HandOver was called
+	yielding atomic.Bool // see Yield
 
 	exported atomic.Uint64 // the first index of the backlog that an Export needs; 0: none
 

@@ -58,6 +58,8 @@ type History interface {
 	Sync(ctx context.Context)
 	// LastErasure returns the index of the latest transaction that erased a message, or 0.
 	LastErasure() uint64
+	// Yield says whether fetching gaps must wait, because the node needs its link to catch up.
+	Yield(on bool)
 	// HandOver is called instead of Resume on a removed member that lacks the state. It may have history that no member has.
 	HandOver()
 	// TakeOver is called while a removed member (see Node.Leavers) waits to stop. It reports whether that member's history is no longer needed.
@@ -70,5 +72,6 @@ func (noHistory) Resume(*replica.Machine)                  {}
 func (noHistory) Append(*replica.Machine, *replica.Result) {}
 func (noHistory) Sync(context.Context)                     {}
 func (noHistory) LastErasure() uint64                      { return 0 }
+func (noHistory) Yield(bool)                               {}
 func (noHistory) HandOver()                                {}
 func (noHistory) TakeOver(int) bool                        { return true }

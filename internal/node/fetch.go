@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/store"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/container"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -30,6 +32,9 @@ var errTooLong = errors.New("transfer exceeded its time limit")
 // fetchPause is how long a node waits between two rounds of asking its peers.
 const fetchPause = time.Second
 
+// maxResumes is how often one transfer is resumed before the next peer is asked.
+const maxResumes = 8
+
 // fetcher catches up a node that gossip cannot help, because the missing events are too many, or no longer in memory. Such a node
 // is called lost. The fetcher reads a peer's log or, if that is not enough, fetches and installs a peer's checkpoint.
 type fetcher struct {
@@ -39,10 +44,12 @@ type fetcher struct {
 	firstPeer int                                 // which peer is asked first; advances after each attempt; used only by run
 	installed atomic.Bool                         // a peer's checkpoint was installed, and the log after it was not read yet
 	progress  atomic.Pointer[checkpoint.Progress] // progress of the checkpoint or log being fetched; nil: nothing is being fetched
-	// fetching is set while the records of a checkpoint are being fetched. The node does not gossip meanwhile: it cannot use its peers' new
+	// fetching is set while a checkpoint is being fetched. The node does not gossip meanwhile: it cannot use its peers' new
 	// events, and asking them for old events that they no longer have would only delay the transfer.
 	fetching   atomic.Bool
 	readingLog atomic.Bool // a peer's log is being read
+
+	rivals transfer.Rivals
 }
 
 // run reads a peer's log whenever the node needs one, and fetches a checkpoint whenever the node is lost. It returns ErrInstalled
@@ -108,6 +115,18 @@ func (f *fetcher) peersToAsk() (peers []int) {
 	return slices.Concat(peers[first:], peers[:first])
 }
 
+// request sends a request whose answer may be long. The answer is given up if it stalls, or if
+// another member is much faster.
+func (f *fetcher) request(ctx context.Context, peer int, r transfer.Request) (io.ReadCloser, error) {
+	n := f.node
+	others := container.Indexes(len(n.peers), func(i int) bool { return i != n.cfg.Self && i != peer })
+	answer, err := f.rivals.Long(ctx, n.transport, peer, others, r)
+	if err != nil {
+		return nil, err
+	}
+	return answer, nil
+}
+
 // within calls f with a time limit.
 func within(ctx context.Context, limit time.Duration, f func(ctx context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errTooLong)
@@ -128,13 +147,16 @@ func (f *fetcher) lost() bool {
 func (f *fetcher) lostInState(s driver.State, pending uint64) bool {
 	n := f.node
 	switch {
-	case n.left || n.ended() || n.listIsOld():
+	case f.graphIsOver():
 		return false
 	case n.learner():
 		return n.lacksState() || n.feedReader.lostAtRound.Load() == pending
 	}
 	return s == driver.Lost || n.lacksState() || n.recovery.NeedsCheckpoint()
 }
+
+// graphIsOver reports whether the node has no use for any more of this hashgraph.
+func (f *fetcher) graphIsOver() bool { return f.node.left || f.node.ended() || f.node.listIsOld() }
 
 // active reports whether the node creates events, or has caught up and is only waiting for permission to create them.
 func (n *Node) active() bool {
@@ -145,6 +167,8 @@ func (n *Node) active() bool {
 // fetchFrom fetches a checkpoint from a peer and installs it. It resumes an earlier transfer of the same checkpoint.
 func (f *fetcher) fetchFrom(ctx context.Context, peer int) error {
 	n := f.node
+	defer f.unmute()
+
 	round := n.driverStatus.Load().Pending
 	o, p, base, err := f.requestOffer(ctx, peer, round)
 	if err != nil {
@@ -166,8 +190,6 @@ func (f *fetcher) fetchFrom(ctx context.Context, peer int) error {
 			n.cfg.Logger.Warn("cannot close fetched checkpoint", zap.Error(err))
 		}
 	}()
-	f.fetching.Store(true)
-	defer f.unmute()
 	if err := f.fetchRecords(ctx, peer, i, o.Records, p); err != nil {
 		return fmt.Errorf("fetch the records: %w", err)
 	}
@@ -179,11 +201,17 @@ func (f *fetcher) requestOffer(
 	ctx context.Context, peer int, round uint64,
 ) (*checkpoint.Offer, *checkpoint.Position, *driver.Snapshot, error) {
 	n := f.node
-	answer, err := transfer.Long(ctx, n.transport, peer, &transfer.CheckpointRequest{Round: round})
+	answer, err := f.request(ctx, peer, &transfer.CheckpointRequest{Round: round})
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("ask for an offer: %w", err)
 	}
 	defer answer.Close()
+	if !f.lost() {
+		return nil, nil, nil, errFound
+	}
+
+	// The offer has the events of many rounds, so it already needs the link.
+	f.muteFor(&f.fetching)
 	o, err := checkpoint.ReadOffer(bufio.NewReader(answer), n.domain)
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("ask for an offer: %w", err)
@@ -203,28 +231,61 @@ func (f *fetcher) requestOffer(
 // fetchRecords fetches the records that the partly fetched checkpoint i lacks, and verifies all of them. If they do not match the
 // certificate, it deletes them.
 func (f *fetcher) fetchRecords(ctx context.Context, peer int, i *store.Import, records uint64, p *checkpoint.Position) error {
-	after, have := i.Progress()
+	_, have := i.Progress()
 	progress := &checkpoint.Progress{Total: max(1, records)}
 	progress.Done.Store(have)
 	f.progress.Store(progress)
-	answer, err := transfer.Long(ctx, f.node.transport, peer, &transfer.CheckpointRequest{Digest: p.Digest(), After: after})
-	if err != nil {
-		return err
-	}
-	defer answer.Close()
+
 	var refused error // set if the disk refuses a record
 	add := func(key, value []byte) error { refused = i.Add(key, value); return refused }
-	if err := checkpoint.ReadRecords(bufio.NewReaderSize(answer, 64<<10), progress, add); refused != nil || errors.Is(err, codec.ErrMalformed) {
+	unusable := func(err error) bool { return refused != nil || errors.Is(err, codec.ErrMalformed) }
+	err := resume(ctx, unusable, func() (began bool, err error) {
+		after, _ := i.Progress()
+		answer, err := f.request(ctx, peer, &transfer.CheckpointRequest{Digest: p.Digest(), After: after})
+		if err != nil {
+			return false, err
+		}
+		defer answer.Close()
+		return true, checkpoint.ReadRecords(bufio.NewReaderSize(answer, 64<<10), progress, add)
+	})
+	switch {
+	case unusable(err):
 		// The records may come from a malicious peer and have filled the disk, or leave no room for the real ones. If they were
 		// kept, a transfer of the same checkpoint from another peer would resume after them.
 		return errors.Join(err, i.Discard())
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
+
 	if err := checkpoint.Records(i.State).Check(p.State); err != nil {
 		return errors.Join(err, i.Discard())
 	}
 	return nil
+}
+
+// resume repeats an attempt whose connection broke, unless its error is final. Another peer would
+// offer another checkpoint, and all would begin anew. So resume waits for this peer, but in all no
+// longer than the transfer has run, and never longer than the peer keeps the checkpoint.
+func resume(ctx context.Context, final func(error) bool, attempt func() (began bool, err error)) error {
+	var credit time.Duration
+	for breaks := 0; ; {
+		start := time.Now()
+		began, err := attempt()
+		if err == nil || final(err) || errors.Is(err, transfer.ErrStalled) || transfer.Refused(err, errNothing) {
+			return err
+		}
+
+		if began {
+			breaks++
+			credit = min(servedFor, credit+time.Since(start))
+		} else {
+			credit -= time.Since(start)
+		}
+		credit -= fetchPause
+		if breaks > maxResumes || credit < 0 || !pace.Sleep(ctx, fetchPause) {
+			return err
+		}
+	}
 }
 
 // installation is a completely fetched checkpoint, ready to be installed.
@@ -246,19 +307,20 @@ func (f *fetcher) installOnLoop(ctx context.Context, i *installation) error {
 	return <-i.done
 }
 
-// Reasons not to install a fetched checkpoint.
+// Reasons not to fetch or install a checkpoint.
 var (
 	errBackwards = errors.New("checkpoint is not newer than local state")
 	errFound     = errors.New("missing events are available from peers again")
+	errOver      = errors.New("the members have changed")
 )
 
-// install replaces this node's state with a checkpoint, which takes effect at the next start, if it is still useful. It runs on the
+// install replaces this node's state with a checkpoint, which takes effect at the next start, if it is newer. It runs on the
 // consensus loop, so that no event is made meanwhile. Such an event would be lost with the old log, and the node would later sign another
 // event with the same number. The latest own event is stored with the checkpoint, since peers may not have it.
 func (l *loop) install(i *installation) error {
 	switch pending := l.driver.Engine().Pending(); {
-	case !l.node.fetcher.lostInState(l.driver.State(), pending):
-		return errFound
+	case l.node.fetcher.graphIsOver():
+		return errOver
 	case i.position.Round < pending:
 		return errBackwards
 	}
@@ -275,7 +337,8 @@ func (l *loop) install(i *installation) error {
 // mute reports whether this node must not send gossip, because the peers' answers would delay the transfer of a checkpoint or log.
 func (l *loop) mute() bool {
 	state, f := l.driver.State(), &l.node.fetcher
-	return f.readingLog.Load() && state != driver.Active || f.fetching.Load() && state == driver.Lost
+	behind := state == driver.Lost || state == driver.Behind
+	return f.readingLog.Load() && state != driver.Active || f.fetching.Load() && behind
 }
 
 // resyncAfterMute tells the driver that messages to all connected peers were lost, once the node may send gossip again (see mute).
@@ -291,10 +354,18 @@ func (l *loop) resyncAfterMute(now int64) {
 	}
 }
 
+// muteFor sets fetching or readingLog, and so leaves the link to that transfer.
+func (f *fetcher) muteFor(kind *atomic.Bool) {
+	kind.Store(true)
+	f.node.cfg.History.Yield(true)
+	f.node.wake()
+}
+
 // unmute lets this node gossip again after it has fetched records or read a log. Callers stop gossip only once a peer has begun to answer,
 // because it may be that no peer ever answers, and gossip may still bring the missing events.
 func (f *fetcher) unmute() {
 	f.fetching.Store(false)
 	f.readingLog.Store(false)
+	f.node.cfg.History.Yield(false)
 	f.node.wake()
 }

@@ -64,7 +64,7 @@ func (p *peersOf) Request(ctx context.Context, peer int, request []byte) (io.Rea
 	if request[0] == transfer.AskLog {
 		answer = p.log
 	}
-	if answer == nil {
+	if answer == nil || request[0] == transfer.AskSample {
 		return nil, errNothing
 	}
 	p.mu.Lock()
@@ -136,6 +136,7 @@ func TestSlowPeerIsWaitedFor(t *testing.T) {
 		want  error
 	}{
 		{100 * time.Millisecond, 12_500, nil}, // 1 Mbit/s
+		{time.Second, 4000, nil},              // an eighth of 256 kbit/s
 		{transfer.Patience * 9 / 10, transfer.MinRate * 10, nil},
 		{transfer.Patience * 9 / 10, 4 << 10, transfer.ErrStalled},
 		{time.Second, transfer.MinRate * 9 / 10, transfer.ErrStalled},

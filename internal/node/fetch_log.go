@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -14,6 +15,7 @@ import (
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node/checkpoint"
 	"github.com/foxmq/foxmq/internal/node/transfer"
+	"github.com/foxmq/foxmq/internal/util/codec"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -62,7 +64,7 @@ func (f *fetcher) needsLog() bool {
 func (f *fetcher) readLogUntilCurrent(ctx context.Context, peer int) error {
 	for {
 		before := f.node.driverStatus.Load().Pending
-		err := within(ctx, fetchLimit, func(ctx context.Context) error { return f.readLog(ctx, peer) })
+		err := within(ctx, fetchLimit, func(ctx context.Context) error { return f.resumeLog(ctx, peer) })
 		if err != nil && !errors.Is(err, errPassed) {
 			return err
 		}
@@ -80,11 +82,24 @@ func (f *fetcher) readLogUntilCurrent(ctx context.Context, peer int) error {
 	}
 }
 
+// resumeLog reads a peer's log across broken connections. Often no other peer has kept that log.
+func (f *fetcher) resumeLog(ctx context.Context, peer int) error {
+	final := func(err error) bool {
+		reasons := []error{errForged, errOld, errIdle, errPassed, codec.ErrMalformed, event.ErrMalformed}
+		return slices.ContainsFunc(reasons, func(reason error) bool { return errors.Is(err, reason) })
+	}
+	return resume(ctx, final, func() (began bool, err error) {
+		before := f.progress.Load()
+		err = f.readLog(ctx, peer)
+		return f.progress.Load() != before, err
+	})
+}
+
 // readLog reads the log of a peer to its end, or until this node has caught up.
 func (f *fetcher) readLog(ctx context.Context, peer int) error {
 	n := f.node
 	before := n.driverStatus.Load()
-	answer, err := transfer.Long(ctx, n.transport, peer, &transfer.LogRequest{Birth: before.Ancient})
+	answer, err := f.request(ctx, peer, &transfer.LogRequest{Birth: before.Ancient})
 	if err != nil {
 		return err
 	}
@@ -101,7 +116,7 @@ func (f *fetcher) readLog(ctx context.Context, peer int) error {
 	}
 	r.progress.Total = max(target, before.Pending+1) - before.Pending
 	f.progress.Store(&r.progress)
-	f.readingLog.Store(true)
+	f.muteFor(&f.readingLog)
 	defer f.unmute()
 	err = r.read(ctx, in)
 	n.cfg.Logger.Info("read the log of a peer", n.memberField(peer), zap.Uint64("round", r.pending), zap.Error(err))

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -18,8 +19,10 @@ import (
 )
 
 const (
-	// feedLimit is how long a node reads from one peer before it tries the next, in case the first is faulty.
-	feedLimit = 30 * time.Second
+	// feedLimit is how long a node reads from one peer before it tries the next, in case the first is faulty. The time
+	// doubles, up to longestFeed, while it is too short to decide a round: on a thin link the events
+	// that each peer repeats at the start may take longer.
+	feedLimit, longestFeed = 30 * time.Second, 16 * time.Minute
 	// inFlightWait is how long a node waits for events that are still in transit, once it has learned that its peers have begun a later epoch
 	// (hashgraph).
 	inFlightWait = 30 * time.Millisecond
@@ -66,7 +69,7 @@ func (r *feedReader) reachEnd(ctx context.Context) bool {
 	for range 2 { // the second pass is for peers that were slow to answer
 		for peer := range n.peers {
 			if ahead, _ := n.links.of(peer); ahead && !decided() {
-				_ = within(ctx, answerWithin, func(ctx context.Context) error { r.read(ctx, peer); return nil })
+				_ = within(ctx, feedLimit, func(ctx context.Context) error { r.read(ctx, peer); return nil })
 			}
 			n.links.asks[peer].Raise()
 		}
@@ -84,10 +87,20 @@ func (r *feedReader) busy() bool {
 // followFeeds reads the feed of one member after another until ctx is done. If the members are too far ahead for their feeds to help, it
 // sets lostAtRound, so that the node fetches a peer's log or checkpoint.
 func (r *feedReader) followFeeds(ctx context.Context) {
+	limit := feedLimit
 	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = fetchPause {
 		pending, tooFar := r.node.driverStatus.Load().Pending, false
 		for _, peer := range rand.Perm(len(r.node.peers)) {
-			_ = within(ctx, feedLimit, func(ctx context.Context) error { tooFar = r.read(ctx, peer) || tooFar; return nil })
+			before := r.node.driverStatus.Load().Pending
+			err := within(ctx, limit, func(ctx context.Context) error {
+				tooFar = r.read(ctx, peer) || tooFar
+				return ctx.Err()
+			})
+			if r.node.driverStatus.Load().Pending > before {
+				limit = max(feedLimit, limit/2)
+			} else if errors.Is(err, errTooLong) {
+				limit = min(longestFeed, 2*limit)
+			}
 			r.node.links.asks[peer].Raise() // the feed may have ended because the members changed; ask the peer about that
 		}
 		if tooFar {
@@ -107,7 +120,7 @@ func (r *feedReader) reportReady(ctx context.Context) {
 			if slot < 0 || turn%readyEvery > 0 && slices.Contains(t.Ready, t.List.Members[slot].Number) {
 				continue
 			}
-			_ = within(ctx, time.Second, func(ctx context.Context) error { // on failure, the next attempt picks a member again
+			_ = within(ctx, answerWithin, func(ctx context.Context) error { // on failure, the next attempt picks a member again
 				w, err := membership.SignReady(t.List, n.cfg.Key, n.applied.Time.Load())
 				if err == nil {
 					_, err = transfer.Short(ctx, n.transport, rand.IntN(len(n.peers)),

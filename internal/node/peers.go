@@ -67,6 +67,11 @@ func (r *PeerSet) Dials(peer int) bool {
 // errNotAllowed is the answer to a request that the peer is not allowed to send.
 var errNotAllowed = errors.New("the peer is not allowed to send this request")
 
+// learnerRequests are the kinds of requests that a learner may send, besides those that every peer may.
+var learnerRequests = []byte{
+	transfer.AskCheckpoint, transfer.AskLog, transfer.AskFeed, transfer.AskReady, transfer.AskSample,
+}
+
 // Serve answers a peer's request if that peer is allowed to send it.
 func (r *PeerSet) Serve(ctx context.Context, peer int, request []byte, answer io.Writer) error {
 	learns := slices.ContainsFunc(r.admitted, func(l *membership.List) bool { return l.Find(r.Peers[peer].Key) >= 0 })
@@ -74,7 +79,7 @@ func (r *PeerSet) Serve(ctx context.Context, peer int, request []byte, answer io
 	case kind == transfer.AskReady && (peer < r.Members || !learns):
 		return errNotAllowed
 	case peer < r.Members, kind == transfer.AskLinks, kind == transfer.AskReport:
-	case !learns || !slices.Contains([]byte{transfer.AskCheckpoint, transfer.AskLog, transfer.AskFeed, transfer.AskReady}, kind):
+	case !learns || !slices.Contains(learnerRequests, kind):
 		return errNotAllowed
 	}
 	if !pace.Await(ctx, r.Node.transportSet) {
@@ -101,7 +106,8 @@ func (n *Node) Leavers() (numbers []int) {
 	return numbers
 }
 
-// Request sends a request to the member with that number, or to one of Leavers.
+// Request sends a request to the member with that number, or to one of Leavers. It gives up an answer
+// that stalls.
 func (n *Node) Request(ctx context.Context, member int, request []byte) (io.ReadCloser, error) {
 	if !n.member() {
 		return nil, errors.New("this node is not a member; ask a node that is a member")
@@ -113,5 +119,5 @@ func (n *Node) Request(ctx context.Context, member int, request []byte) (io.Read
 	if i := slices.Index(n.Leavers(), member); i >= 0 {
 		peer = len(n.peers) + i
 	}
-	return n.transport.Request(ctx, peer, request)
+	return n.fetcher.request(ctx, peer, transfer.Encoded(request))
 }

@@ -61,6 +61,8 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 		return n.links.serve(peer, request, answer)
 	case request[0] == transfer.AskFeed:
 		return n.server.serveFeed(ctx, request, answer)
+	case request[0] == transfer.AskSample:
+		return transfer.ServeSample(request, answer)
 	case request[0] == transfer.AskReady:
 		return n.switcher.serveReady(request)
 	case n.cfg.Disk == nil || n.lacksState():
@@ -74,7 +76,7 @@ func (n *Node) Serve(ctx context.Context, peer int, request []byte, answer io.Wr
 	case err != nil:
 		return err
 	case r.Digest != [sha256.Size]byte{}:
-		return n.server.serveRecords(r, answer)
+		return n.server.serveRecords(peer, r, answer)
 	}
 	return n.server.serveOffer(ctx, peer, r, answer)
 }
@@ -96,6 +98,8 @@ func (s *server) serveOffer(ctx context.Context, peer int, r *transfer.Checkpoin
 	if err := s.keepLog(peer, c.View); err != nil {
 		return s.unreadable(err)
 	}
+	defer s.tails.Release(s.tails.Of(peer))
+
 	n.cfg.Logger.Info("offering a checkpoint", n.memberField(peer), zap.Uint64("round", c.round),
 		zap.Uint64("records", c.Count), zap.Int("base_bytes", len(c.Base)), zap.Duration("waited", time.Since(start)))
 	_, err = answer.Write(c.offer().Append(nil))
@@ -103,7 +107,7 @@ func (s *server) serveOffer(ctx context.Context, peer int, r *transfer.Checkpoin
 }
 
 // serveRecords writes the records after the requested key.
-func (s *server) serveRecords(r *transfer.CheckpointRequest, answer io.Writer) error {
+func (s *server) serveRecords(peer int, r *transfer.CheckpointRequest, answer io.Writer) error {
 	c := s.offered.Get(func(c *certified) int64 {
 		if c.digest != r.Digest {
 			return -1
@@ -114,6 +118,8 @@ func (s *server) serveRecords(r *transfer.CheckpointRequest, answer io.Writer) e
 		return errNothing
 	}
 	defer s.offered.Release(c)
+	defer s.tails.Release(s.tails.Of(peer)) // the records may take longer than tailKept
+
 	w := codec.NewBlockWriter(answer)
 	err := c.Item.Records(r.After, w.Record)
 	if err != nil && w.Err() == nil {

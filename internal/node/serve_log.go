@@ -27,6 +27,7 @@ const tailKept = 10 * time.Minute
 type tail struct {
 	*store.Tail
 	birth uint64 // the snapshot and the log together have all events created in this round or later
+	bare  bool   // the log has them without a snapshot
 }
 
 // keepLog keeps the log after a checkpoint for the peer that is offered it.
@@ -46,6 +47,45 @@ func (s *server) keepLog(peer int, v *store.View) error {
 	return nil
 }
 
+// logOverState is how many times larger than the state a log may be that is sent instead. With a
+// checkpoint, the peer may also fetch the history, which is about as large as the log. Either way it
+// then fetches at most one and a half times what it has missed.
+const logOverState = 2
+
+// errLarger ends the measuring of a state.
+var errLarger = errors.New("the state is larger")
+
+// keepOldLog keeps the log from a round on for a peer. It returns nil if that log is gone or cannot
+// be read, or if a checkpoint is the shorter way. The caller must release the loan.
+func (s *server) keepOldLog(peer int, birth uint64) *transfer.Loan[*tail] {
+	v, err := s.node.cfg.Disk.View()
+	if err != nil {
+		return nil
+	}
+	defer v.Close()
+
+	t, size, err := v.OldTail(func(record []byte) bool {
+		born, err := event.BirthRound(record)
+		return err == nil && born < birth
+	})
+	if err != nil {
+		return nil
+	}
+
+	err = v.Records(nil, func(key, value []byte) error {
+		size -= logOverState * int64(len(key)+len(value))
+		if size < 0 {
+			return errLarger
+		}
+		return nil
+	})
+	if !errors.Is(err, errLarger) {
+		t.Close()
+		return nil
+	}
+	return s.tails.Put(peer, &tail{Tail: t, birth: birth, bare: true})
+}
+
 // serveLog writes the round that this node is deciding, and then the logged events created in the given round or later, parents first. It
 // includes events that are logged while it writes.
 func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
@@ -59,6 +99,9 @@ func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 		}
 		return int64(t.birth)
 	})
+	if t == nil && birth < p.Ancient && !s.node.ended() {
+		t = s.keepOldLog(peer, birth)
+	}
 	if t == nil {
 		return errNothing
 	}
@@ -83,6 +126,10 @@ func (s *server) serveLog(peer int, birth uint64, answer io.Writer) error {
 
 // eachRecord calls f with the encoded events of the checkpoint and of the log after it.
 func (s *server) eachRecord(t *tail, f func(record []byte) error) error {
+	if t.bare {
+		return t.Records(f)
+	}
+
 	b, err := t.Base()
 	if err != nil {
 		return err
@@ -91,7 +138,19 @@ func (s *server) eachRecord(t *tail, f func(record []byte) error) error {
 	if err != nil {
 		return fmt.Errorf("consensus snapshot: %w", err)
 	}
+
+	// The peer has reached the checkpoint, and so has its common events. Only in the first rounds,
+	// when no event is ancient yet, does its request not show that.
+	known := map[*event.Event]bool{}
+	if t.birth > 1 {
+		for _, e := range base.Common() {
+			known[e] = true
+		}
+	}
 	for _, e := range base.Events {
+		if known[e] {
+			continue
+		}
 		if err := f(e.Append(nil)); err != nil {
 			return err
 		}

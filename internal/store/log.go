@@ -75,12 +75,13 @@ type Log struct {
 	// time (testing/synctest) stands still while a goroutine waits for a mutex.
 	syncing chan struct{}
 
-	mu        sync.Mutex
-	segments  []*segment         // oldest first; guarded by mu
-	stats     LogStats           // guarded by mu; the method Stats computes the remaining fields
-	tails     map[*Tail]struct{} // readers for which old segments are kept; guarded by mu
-	tailBytes int64              // limit on the bytes of log that are kept for one Tail; guarded by mu
-	trimmed   uint64             // segment number given to the last Trim; guarded by mu
+	mu           sync.Mutex
+	segments     []*segment         // oldest first; guarded by mu
+	stats        LogStats           // guarded by mu; the method Stats computes the remaining fields
+	tails        map[*Tail]struct{} // readers for which old segments are kept; guarded by mu
+	tailBytes    int64              // limit on the bytes of log that are kept for one Tail; guarded by mu
+	tailSegments int                // a Tail is dropped if it keeps more segments
+	trimmed      uint64             // segment number given to the last Trim; guarded by mu
 }
 
 // Record is an immutable record of a log.

@@ -38,7 +38,7 @@ func (l *Log) removable(before uint64) []*segment {
 	l.trimmed = before
 	maps.DeleteFunc(l.tails, func(t *Tail, _ struct{}) bool { // drop the Tails that are obsolete, or keep too many bytes or segments
 		bytes, segments := l.since(t.segment)
-		return l.dropOld && t.segment < before || bytes > l.tailBytes || segments > maxKept
+		return l.dropOld && t.segment < before || bytes > l.tailBytes || segments > l.tailSegments
 	})
 	spared := l.oldestTail(before)
 	bytes, kept, first := int64(0), 0, 0

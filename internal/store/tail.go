@@ -2,7 +2,9 @@ package store
 
 import (
 	"errors"
+	"io"
 	"io/fs"
+	"slices"
 )
 
 // ErrTailDropped means that the log after a checkpoint is no longer kept.
@@ -11,8 +13,11 @@ var ErrTailDropped = errors.New("the log after this checkpoint is no longer kept
 // maxTailBytes limits the log that is kept for a Tail. That log may also take at most half of the free disk space.
 const maxTailBytes = 2 << 30
 
+// maxTailSegments limits that log too. A segment may begin each second, and a thin link needs hours.
+const maxTailSegments = 8 * maxKept
+
 // Tail lets a peer read a checkpoint's base and all later segments, and keeps these files even when newer checkpoints exist. They stay
-// until Close, unless they exceed maxTailBytes or maxKept segments. It is safe for concurrent use.
+// until Close, unless they exceed maxTailBytes or maxTailSegments. It is safe for concurrent use.
 type Tail struct {
 	log     *Log
 	segment uint64
@@ -31,6 +36,53 @@ func (l *Log) keep(segment uint64) (*Tail, error) {
 	t := &Tail{log: l, segment: segment}
 	l.tails[t] = struct{}{}
 	return t, nil
+}
+
+// OldTail returns a Tail without a base that begins before the View's checkpoint, and the bytes up to
+// that checkpoint. It looks for the newest segment whose first record is old enough, and begins one
+// segment earlier, since records are only roughly in order. The error is ErrTailDropped if the log does
+// not go back that far.
+func (v *View) OldTail(oldEnough func(record []byte) bool) (t *Tail, bytes int64, err error) {
+	l := v.log
+	found := false
+	for _, s := range slices.Backward(l.extents(v.segment)) {
+		if found {
+			t = &Tail{log: l, segment: s.number}
+			break
+		}
+
+		bytes += s.size
+		_, err := l.walk(s.number, headerSize, s.size, func(record []byte) error {
+			found = oldEnough(record)
+			return io.EOF
+		})
+		if err != nil && !errors.Is(err, io.EOF) {
+			return nil, 0, err
+		}
+	}
+
+	// Trim must not be removing segments that it has chosen without knowing of this Tail.
+	l.syncing <- struct{}{}
+	defer func() { <-l.syncing }()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if t == nil || len(l.segments) == 0 || t.segment < l.segments[0].number {
+		return nil, 0, ErrTailDropped
+	}
+	l.tails[t] = struct{}{}
+	return t, bytes, nil
+}
+
+// extents returns the numbers and sizes of the segments before the given one, except empty ones.
+func (l *Log) extents(before uint64) (list []segment) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.segments {
+		if s.number < before && s.size > 0 {
+			list = append(list, segment{number: s.number, size: s.size})
+		}
+	}
+	return list
 }
 
 // Close releases the Tail's segments. The next checkpoint removes them unless they are needed for another reason.

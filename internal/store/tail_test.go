@@ -100,6 +100,7 @@ func TestTailIsBounded(t *testing.T) {
 // TestTailOfManySegments: the number of segments that a Tail keeps is bounded, even if they are small.
 func TestTailOfManySegments(t *testing.T) {
 	l, tail := newTail(t, 1<<40)
+	l.tailSegments = maxKept // the real limit takes too long to reach
 	for range maxKept + 10 {
 		checkpointed(t, l, [][]byte{{1}})
 	}

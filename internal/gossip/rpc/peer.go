@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/pace"
@@ -36,11 +35,19 @@ const olderFor = 5 * time.Second
 // ErrOlder means that the member's program does not know the question.
 var ErrOlder = errors.New("the node runs an older release")
 
-// lane identifies a queue of questions to and from one member. Each member has two lanes: one for urgent questions (see DefineUrgent) and
-// one for all others. Questions in one lane wait for each other.
+// class says which function has defined a question: Define, DefineUrgent or DefineLong.
+type class int
+
+const (
+	ordinary class = iota
+	urgent
+	long
+)
+
+// lane identifies a queue of questions to and from one member. Questions in one lane wait for each other.
 type lane struct {
 	member int
-	urgent bool
+	class  class
 }
 
 // peer is the state of a lane.
@@ -48,18 +55,18 @@ type peer struct {
 	asking chan struct{} // capacity 1: one question at a time, so slow ones leave one of the two request streams free for checkpoints
 	older  time.Time     // when the peer last turned out not to support questions; guarded by asking
 
-	serving sync.Mutex
-	used    pace.Meter // charged with the time spent on the peer's questions, to enforce timeShare; guarded by serving
+	serving chan struct{} // capacity 1: a lock whose waiters can give up
+	used    pace.Meter    // charged with the time spent on the peer's questions, to enforce timeShare; guarded by serving
 }
 
 // peer returns the state of the lane that a request to or from the member belongs to.
 func (m *Members) peer(member int, request []byte) *peer {
 	name, _, _ := bytes.Cut(request[1:], []byte(" "))
-	l := lane{member, m.urgent[string(name)]}
+	l := lane{member, m.classes[string(name)]}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.peers[l] == nil {
-		m.peers[l] = &peer{asking: make(chan struct{}, 1)}
+		m.peers[l] = &peer{asking: make(chan struct{}, 1), serving: make(chan struct{}, 1)}
 	}
 	return m.peers[l]
 }
@@ -80,7 +87,14 @@ func (m *Members) exchange(ctx context.Context, member int, name string, args, i
 	if err != nil {
 		return err
 	}
-	if len(answer) > maxAnswer || objects(answer) > maxObjects {
+
+	size := len(answer)
+	if a, ok := into.(interface{ attach([]byte) }); ok {
+		var attached []byte
+		answer, attached, _ = bytes.Cut(answer, []byte("\n")) // json.Marshal writes no line breaks
+		a.attach(attached)
+	}
+	if size > maxAnswer || objects(answer) > maxObjects {
 		return errors.New("the answer is too long; ask for less")
 	}
 	var e envelope[json.RawMessage] // not any: after a null, that would take a second answer of any shape, which objects does not bound
@@ -144,13 +158,20 @@ func (*Members) Takes(request []byte) bool { return len(request) > 0 && request[
 // Serve answers a peer's question. A peer that asks too much has to wait.
 func (m *Members) Serve(ctx context.Context, member int, request []byte, answer io.Writer) error {
 	p := m.peer(member, request)
-	p.serving.Lock()
-	defer p.serving.Unlock()
+	if !pace.Send(ctx, p.serving, struct{}{}) {
+		return ctx.Err()
+	}
+	defer func() { <-p.serving }()
 	if !pace.Sleep(ctx, p.used.Debt(int64(time.Since(m.start)))-burst) {
 		return ctx.Err()
 	}
 	start := time.Now()
-	encoded, err := json.Marshal(m.answer(context.WithValue(ctx, askerKey{}, member), request[1:]))
+	e := m.answer(context.WithValue(ctx, askerKey{}, member), request[1:])
+	encoded, err := json.Marshal(e)
+	if a, ok := e.Answer.(interface{ attachment() []byte }); ok && len(a.attachment()) > 0 {
+		encoded = append(append(encoded, '\n'), a.attachment()...)
+	}
+
 	// The cost is capped, so that the peer is not charged for time in which this node was suspended.
 	p.used.Spend(int64(start.Sub(m.start)), timeShare*min(max(time.Since(start), leastCost), Timeout))
 	if err == nil {

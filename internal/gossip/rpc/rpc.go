@@ -22,11 +22,15 @@ import (
 // Timeout is how long a node waits for an answer.
 const Timeout = 3 * time.Second
 
+// longTimeout takes the place of Timeout for a long question.
+const longTimeout = time.Hour
+
 // Config says who the members are and how they are reached.
 type Config struct {
 	Self    int
 	Numbers func() []int // returns the numbers of all members, this node included, ascending
-	// Request sends a request to a peer, which passes it to its Serve.
+	// Request sends a request to a peer, which passes it to its Serve. It must give up an answer that
+	// stalls or does not begin.
 	Request func(ctx context.Context, peer int, request []byte) (io.ReadCloser, error)
 }
 
@@ -35,7 +39,7 @@ type Members struct {
 	cfg     Config
 	start   time.Time                                                          // origin of the times in the peers' rate meters
 	answers map[string]func(ctx context.Context, question []byte) (any, error) // by the question's name
-	urgent  map[string]bool                                                    // the names of the urgent questions
+	classes map[string]class                                                   // by the question's name
 
 	mu    sync.Mutex
 	peers map[lane]*peer // guarded by mu
@@ -45,7 +49,8 @@ type Members struct {
 func New(cfg Config) *Members {
 	return &Members{
 		cfg: cfg, start: time.Now(),
-		answers: map[string]func(context.Context, []byte) (any, error){}, urgent: map[string]bool{}, peers: map[lane]*peer{},
+		answers: map[string]func(context.Context, []byte) (any, error){},
+		classes: map[string]class{}, peers: map[lane]*peer{},
 	}
 }
 
@@ -76,9 +81,25 @@ func Define[Q, A any](m *Members, name string, answer func(context.Context, *Q) 
 
 // DefineUrgent defines a question that does not wait behind ordinary ones. Its answer must be short and come at once.
 func DefineUrgent[Q, A any](m *Members, name string, answer func(context.Context, *Q) (A, error)) *Question[Q, A] {
-	m.urgent[name] = true
+	m.classes[name] = urgent
 	return Define(m, name, answer)
 }
+
+// DefineLong defines a question whose answer may take as long as the link needs. Other questions do
+// not wait behind it.
+func DefineLong[Q, A any](m *Members, name string, answer func(context.Context, *Q) (A, error)) *Question[Q, A] {
+	m.classes[name] = long
+	return Define(m, name, answer)
+}
+
+// Attachment can be embedded in an answer, for bytes that follow the JSON as they are; base64 would
+// add a third. Older programs cannot read it, so it must stay empty unless the question asks for it.
+type Attachment struct {
+	Attached []byte `json:"-"`
+}
+
+func (a Attachment) attachment() []byte { return a.Attached }
+func (a *Attachment) attach(b []byte)   { a.Attached = b }
 
 type askerKey struct{}
 
@@ -92,15 +113,20 @@ func Asker(ctx context.Context) int {
 
 // One asks one member, which may be this node.
 func (q *Question[Q, A]) One(ctx context.Context, member int, args *Q) (answer A, err error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	timeout := Timeout
+	if q.members.classes[q.name] == long {
+		timeout = longTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	if member == q.members.Self() {
 		answer, err = q.answer(ctx, args)
 	} else {
 		err = q.members.exchange(ctx, member, q.name, args, &answer)
 	}
 	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("no answer within %v", Timeout)
+		err = fmt.Errorf("no answer within %v", timeout)
 	}
 	return answer, err
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -14,9 +13,10 @@ import (
 )
 
 // A peer's answer must arrive at MinRate, in bytes per second, and may fall behind that by at most Patience. The slack covers the time
-// until the answer begins, and pauses of the peer or the network. MinRate is about half the speed of a 1 Mbit/s link.
+// until the answer begins, and pauses of the peer or the network. MinRate is what a busy link of
+// 256 kbit/s has left. Rivals keeps a peer from abusing so low a rate.
 const (
-	MinRate  = 64 << 10
+	MinRate  = 1 << 10
 	Patience = 10 * time.Second
 )
 
@@ -47,13 +47,14 @@ func Short(ctx context.Context, via Requester, peer int, request []byte, limit i
 // Long sends a request to a peer, and returns the answer as a stream. The answer is aborted when it is more than Patience behind
 // MinRate.
 func Long(ctx context.Context, via Requester, peer int, r Request) (*Answer, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	p := &Answer{cancel: cancel, left: Patience}
-	p.timer = time.AfterFunc(p.left, func() { p.late.Store(true); cancel() })
-	answer, err := via.Request(ctx, peer, r.Append(nil))
+	p := &Answer{left: Patience}
+	p.ctx, p.cancel = context.WithCancelCause(ctx)
+	p.timer = time.AfterFunc(p.left, func() { p.cancel(ErrStalled) })
+
+	answer, err := via.Request(p.ctx, peer, r.Append(nil))
 	p.timer.Stop()
 	if err != nil {
-		cancel()
+		p.cancel(nil)
 		return nil, p.reason(err)
 	}
 	p.answer = answer
@@ -64,10 +65,11 @@ func Long(ctx context.Context, via Requester, peer int, r Request) (*Answer, err
 // never exceeds Patience.
 type Answer struct {
 	answer io.ReadCloser
-	cancel context.CancelFunc
+	ctx    context.Context
+	cancel context.CancelCauseFunc
 	timer  *time.Timer   // runs only while this node waits for the peer
-	late   atomic.Bool   // the timer has cancelled the answer
 	left   time.Duration // the remaining time budget
+	race   *race         // nil: the peer is not compared with others
 }
 
 // Read implements io.Reader.
@@ -76,23 +78,34 @@ func (p *Answer) Read(b []byte) (int, error) {
 	p.timer.Reset(p.left)
 	n, err := p.answer.Read(b)
 	p.timer.Stop()
-	p.left = min(Patience, p.left-time.Since(start)+time.Duration(n)*time.Second/MinRate)
+
+	waited := time.Since(start)
+	p.left = min(Patience, p.left-waited+time.Duration(n)*time.Second/MinRate)
+	if p.race != nil {
+		p.race.count(n, waited)
+	}
 	return n, p.reason(err)
 }
 
-// reason returns the error, or ErrStalled if the timer caused it.
+// reason returns why this package has aborted the answer, or else the error.
 func (p *Answer) reason(err error) error {
-	if err != nil && p.late.Load() {
-		return ErrStalled
+	if err == nil || errors.Is(err, io.EOF) {
+		return err
+	}
+	if cause := context.Cause(p.ctx); errors.Is(cause, ErrStalled) {
+		return cause
 	}
 	return err
 }
 
 // Close aborts the answer.
-func (p *Answer) Close() {
+func (p *Answer) Close() error {
 	p.timer.Stop()
-	p.cancel()
-	_ = p.answer.Close() // closing a reader cannot lose data
+	p.cancel(nil)
+	if p.race != nil {
+		p.race.sampling.Wait()
+	}
+	return p.answer.Close()
 }
 
 const (

@@ -22,10 +22,17 @@ const (
 	AskLinks      = 6 // asks for the signed proofs of how each epoch ended, from a given epoch on
 	AskFeed       = 7 // a FeedRequest
 	AskReady      = 8 // asks a member to submit the replica.Confirm that follows
+	AskSample     = 9 // asks for as many zeros as the following uint32 says, to measure the speed
 )
 
 // Request is a request whose answer may be long.
 type Request interface{ Append(dst []byte) []byte }
+
+// Encoded is a request of another package.
+type Encoded []byte
+
+// Append appends the request.
+func (r Encoded) Append(dst []byte) []byte { return append(dst, r...) }
 
 // CheckpointRequest asks for an offer (a description) of a checkpoint, or for the records of one that was offered.
 type CheckpointRequest struct {

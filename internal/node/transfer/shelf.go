@@ -57,6 +57,18 @@ func (s *Shelf[T]) Get(rank func(T) int64) (best *Loan[T]) {
 	return best
 }
 
+// Of returns the item that is kept for a peer, or nil. The caller must release the loan.
+func (s *Shelf[T]) Of(peer int) *Loan[T] {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	l := s.last[peer]
+	if l != nil {
+		l.users++
+	}
+	return l
+}
+
 // Release ends one use of an item. It does nothing for nil.
 func (s *Shelf[T]) Release(l *Loan[T]) {
 	if l == nil {
