@@ -34,6 +34,7 @@ type shared struct {
 	restored atomic.Bool              // the data on disk has been read
 
 	verdict     atomic.Pointer[liveness.Verdict] // which members do not keep up with the stream; never nil
+	relays      atomic.Pointer[liveness.Relays]  // which members are reached through which peers; may be nil
 	staleNumber atomic.Uint64                    // 1 + the sequence number of the pool's oldest transaction when an own event last went stale
 	probeNumber atomic.Uint64                    // 1 + the sequence number of the last no-op that Probe submitted
 

@@ -81,6 +81,7 @@ type Node struct {
 	server       server
 	switcher     switcher
 	feedReader   feedReader
+	decisions    decisions
 	links        *links
 	levels       *levels
 	recovery     *recovery.Coordinator

@@ -39,7 +39,7 @@ func (n *Node) Ready() (ready bool, reason string) {
 		return false, keyInUse
 	case len(p.Absent) > 0 || n.recovery.Waits():
 		return false, n.recovery.Reason(p)
-	case int(n.connected.Load())+1 < n.quorum:
+	case !n.reachesQuorum(p):
 		return false, "no quorum"
 	case !takesPart(p.State):
 		return false, stateNames[p.State]
@@ -140,13 +140,14 @@ func (n *Node) lagTime() int64 {
 func (l *loop) trackProgress(s *driver.Status) {
 	n := l.node
 	n.oldestWait()
+	n.decisions.observe(s, int(n.connected.Load()), l.inputsRead)
 	if s.State != driver.Behind && n.backlog.Bytes() < applier.SoftBacklog {
 		n.lagging.Store(0)
 	} else if n.lagging.Load() == 0 {
 		n.lagging.Store(n.cfg.Now())
 	}
 	active := container.Count(s.Peers, func(p driver.PeerStatus) bool { return p.Connected && !p.Observing })
-	few := active+1 < n.quorum // this node counts too
+	few := active+n.relayed(s)+1 < n.quorum // this node counts too
 	if !n.Quorum() || n.lagTime() > readyPatience || few && !l.tooFewActive {
 		n.proof.revoke()
 	}

@@ -153,15 +153,7 @@ func (b *shared) Index() uint64 { return b.applied.Index.Load() }
 // Restored reports whether the data on disk has been read. Before that, nothing is served and submissions have no effect yet.
 func (b *shared) Restored() bool { return b.restored.Load() }
 
-// Quorum reports whether a command submitted now can be expected to be ordered soon: a supermajority, including this node, is up and
-// connected, and the node may create events.
-func (n *Node) Quorum() bool {
-	p := n.driverStatus.Load()
-	return p != nil && p.Err == nil && n.diskErr.Load() == nil && takesPart(p.State) &&
-		int(n.connected.Load())+1 >= n.quorum
-}
-
-// Stalled reports whether nothing more is ordered, because too few peers are connected, the log cannot be written, or ordering has stopped
+// Stalled reports whether nothing more is ordered, because too few members are reached, the log cannot be written, or ordering has stopped
 // for good. A starting node that makes no events yet is not stalled: it may still have many ordered transactions to apply. Nor is a node
 // whose key another process uses, because the other members continue.
 func (n *Node) Stalled() bool {

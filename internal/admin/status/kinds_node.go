@@ -69,7 +69,7 @@ var nodeKinds = []kind{{
 	title: "the node has no quorum", remedy: "start the missing nodes, or let UDP pass to their addresses",
 	find: func(l *check) {
 		reached, needed := l.Node.Connected+1, event.Members(l.Node.Members).Quorum()
-		l.report(l.Reason == reasonNoQuorum || l.Node.Withdrawn != "" && reached < needed, "",
+		l.report(l.Reason == reasonNoQuorum || l.Node.Withdrawn != "" && reached < needed && !l.Node.Quorum, "",
 			"the node reaches %d of %d members, itself included, and ordering needs %d, so publishes wait", reached, l.Node.Members, needed)
 	},
 }, {

@@ -33,7 +33,7 @@ func LogMissing(ctx context.Context, n *node.Host, l *membership.List, log *zap.
 // or has a newer list of members than l.
 func missing(s node.Status, l *membership.List) string {
 	needed := event.Members(s.Members).Quorum()
-	if s.Connected+1 >= needed || s.List.Number > l.Number || len(s.Peers) == s.Members {
+	if s.Quorum || s.Connected+1 >= needed || s.List.Number > l.Number || len(s.Peers) == s.Members {
 		return ""
 	}
 	var absent []string

@@ -36,6 +36,8 @@ type Verdict struct {
 	Unresponsive []int // the numbers of the peers that do not keep up, ascending
 	Behind       bool  // this node does not keep up
 	NoQuorum     bool  // this node has had no quorum for the quorum timeout
+
+	Lag time.Duration // how long ago the cluster passed this node's index; it may be longer if Behind is set
 }
 
 // Withdrawn returns why this node serves no clients, or "" if it does.
@@ -69,6 +71,8 @@ type Node interface {
 	Probe()
 	// Reaches reports whether a member is connected.
 	Reaches(member int) bool
+	// SetRelays receives the Relays whenever they change.
+	SetRelays(Relays)
 	Quorum() bool
 	Level() uint64
 	// Judge receives the verdict after each check.
@@ -90,6 +94,12 @@ type Config struct {
 type report struct {
 	Index uint64 `json:"index"`           // how far it has applied the stream; advances only while its own commands are ordered
 	Waits bool   `json:"waits,omitempty"` // its own commands are not being ordered
+
+	Reaches []int `json:"reaches,omitempty"` // the members that it is connected to
+}
+
+func (r report) sameProgress(other report) bool {
+	return r.Index == other.Index && r.Waits == other.Waits
 }
 
 // peer holds this node's knowledge of another member.
@@ -99,12 +109,17 @@ type peer struct {
 	asked  bool   // the peer began an exchange since the last check, so both sides are up to date
 	asking bool
 	older  bool // its program sends no reports
+
+	unreached time.Duration // how long it has not been connected
 }
 
 // exchanged records that both sides have each other's report. A restarting member reports index 0 until it takes part in consensus. Its
 // previous index is kept meanwhile; otherwise it would at once seem to have been behind for the whole timeout.
 func (p *peer) exchanged(own, theirs report) {
 	theirs.Index = cmp.Or(theirs.Index, p.Index)
+	if len(theirs.Reaches) > event.MaxMembers {
+		theirs.Reaches = nil
+	}
 	p.report, p.sent, p.older = theirs, own, false
 }
 
@@ -116,11 +131,13 @@ type Monitor struct {
 	// Only Run uses these.
 	timeline timeline
 	verdict  *Verdict
+	relays   Relays
 	noQuorum time.Duration // how long the node has had no quorum
 
-	mu    sync.Mutex
-	index uint64        // the index in this node's last report; guarded by mu
-	peers map[int]*peer // by member number; guarded by mu
+	mu      sync.Mutex
+	index   uint64        // the index in this node's last report; guarded by mu
+	reaches []int         // the peers that were connected at the last check; guarded by mu
+	peers   map[int]*peer // by member number; guarded by mu
 }
 
 // New returns a Monitor that answers its peers, and does nothing else before Run.
@@ -144,6 +161,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	ticks := time.Tick(m.pause())
 	for pace.Await(ctx, ticks) {
 		members := m.cfg.Members.Numbers()
+		m.watchRelays(members)
 		own, due := m.due(members)
 		for _, member := range due {
 			asking.Go(func() { m.exchange(ctx, member, own) })
@@ -173,7 +191,7 @@ func (m *Monitor) report() report {
 	if index, takesPart := m.cfg.Node.Applied(); takesPart {
 		m.index = index
 	}
-	return report{Index: m.index, Waits: m.cfg.Node.Waits() >= m.pause()}
+	return report{Index: m.index, Waits: m.cfg.Node.Waits() >= m.pause(), Reaches: m.reaches}
 }
 
 // peer returns what is known about a member. A new member starts one index behind this node, so it counts as lagging and has the
@@ -197,7 +215,8 @@ func (m *Monitor) due(members []int) (own report, due []int) {
 			continue
 		}
 		p := m.peer(member)
-		if !p.asking && !p.asked && (p.sent != own || !p.older && p.report != own) {
+		told := p.sent.sameProgress(own) && slices.Equal(p.sent.Reaches, own.Reaches)
+		if !p.asking && !p.asked && (!told || !p.older && !p.sameProgress(own)) {
 			p.asking, due = true, append(due, member)
 		}
 		p.asked = false
@@ -240,6 +259,7 @@ func (m *Monitor) judge(v *Verdict, own report, members []int, now time.Time) {
 	reports := m.reports(members)
 	m.timeline.observe(reached(own, reports, event.Members(len(members))), now)
 	v.Behind = m.timeline.unresponsive(own.Index, m.verdict.Behind, ownRecovery)
+	_, v.Lag = m.timeline.lag(own.Index, now)
 	doubt := false
 	for _, member := range slices.Sorted(maps.Keys(reports)) {
 		r := reports[member]

@@ -88,6 +88,7 @@ func (m *member) Judge(v *Verdict) {
 }
 
 func (m *member) Reaches(int) bool      { return true }
+func (m *member) SetRelays(Relays)      {}
 func (m *member) Quorum() (has bool)    { m.change(func() { has = !m.noQuorum }); return has }
 func (m *member) Level() (level uint64) { m.change(func() { level = m.level }); return level }
 

@@ -1,0 +1,97 @@
+package node
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/consensus/driver"
+	"github.com/foxmq/foxmq/internal/node/liveness"
+)
+
+// Quorum reports whether a command submitted now can be expected to be ordered soon: the node may
+// create events, and reaches a supermajority, directly or through its peers.
+func (n *Node) Quorum() bool {
+	p := n.driverStatus.Load()
+	return p != nil && p.Err == nil && n.diskErr.Load() == nil && takesPart(p.State) && n.reachesQuorum(p)
+}
+
+// reachesQuorum reports whether events pass between this node and a supermajority.
+func (n *Node) reachesQuorum(p *driver.Status) bool {
+	connected := int(n.connected.Load())
+	switch unreached := len(n.peers) - 1 - connected; {
+	case connected+1 >= n.quorum:
+		return true
+	case connected == 0, !takesPart(p.State): // to begin, a node needs the members' own answers
+		return false
+	case unreached >= n.quorum: // they declare this node dead, which closes its clients
+		return false
+	}
+
+	// Reports of peers also hold in an idle cluster. Decided rounds also cover longer paths, and peers
+	// of a release that does not report its connections.
+	return connected+n.relayed(p)+1 >= n.quorum || n.decisions.recent(n.cfg.Now())
+}
+
+// relayed counts the members that this node reaches only through a peer. If the peer lies, the node
+// finds that nothing is ordered, as it does with a member that is connected and takes no part.
+func (n *Node) relayed(p *driver.Status) int {
+	relays := n.relays.Load()
+	if relays == nil {
+		return 0
+	}
+
+	var slots []int
+	for relay, members := range *relays {
+		if slot := n.list.Slot(relay); slot < 0 || !p.Peers[slot].Connected {
+			continue
+		}
+		for _, member := range members {
+			slot := n.list.Slot(member)
+			if slot >= 0 && !p.Peers[slot].Connected && !slices.Contains(slots, slot) {
+				slots = append(slots, slot)
+			}
+		}
+	}
+	return len(slots)
+}
+
+// SetRelays implements liveness.Node.
+func (b *shared) SetRelays(relays liveness.Relays) {
+	b.relays.Store(&relays)
+	b.wake()
+}
+
+// lateDecisions is for how long, in ns, after a change of connections rounds may still be decided by
+// earlier events.
+const lateDecisions = int64(time.Second)
+
+// decisions records when the node last decided a round.
+type decisions struct {
+	last atomic.Int64 // 0: not with its present connections
+
+	// Only the loop uses these.
+	connected int
+	changedAt int64 // when connected last changed
+	pending   uint64
+}
+
+func (d *decisions) observe(s *driver.Status, connected int, now int64) {
+	if connected < d.connected {
+		d.last.Store(0)
+	}
+	if connected != d.connected {
+		d.connected = connected
+		d.changedAt = now
+	}
+
+	if s.Pending > d.pending && s.State == driver.Active && now-d.changedAt > lateDecisions {
+		d.last.Store(now)
+	}
+	d.pending = s.Pending
+}
+
+func (d *decisions) recent(now int64) bool {
+	last := d.last.Load()
+	return last != 0 && now-last < readyPatience
+}
