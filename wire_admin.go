@@ -22,6 +22,7 @@ import (
 	"github.com/foxmq/foxmq/internal/config"
 	"github.com/foxmq/foxmq/internal/listener"
 	"github.com/foxmq/foxmq/internal/util/buildinfo"
+	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/files"
 	"github.com/foxmq/foxmq/internal/util/hint"
 )
@@ -128,6 +129,9 @@ func (i *instance) createAdminParts() {
 		AllowAnonymous: i.allowAnonymous, IgnoresNames: i.ignoresNames, CertifiesUsers: i.certifiesUsers(),
 	}
 	i.monitor = status.NewMonitor(i.readStatus, i.node.Queues, i.log.Named("problems"))
+	if i.machine.Clock == nil { // real processor time means nothing on a simulated clock
+		i.monitor.Processor = &cores.Watch{}
+	}
 	i.cluster = inspect.New(inspect.Config{State: i.node, Broker: i.broker, Members: i.members, Reading: i.reading, Problems: i.problems})
 	i.offload = drain.Node{
 		Load: i.load, Shed: i.broker.Shed, Confirm: i.node.Confirm, Others: drain.ShareLoad(i.members, i.load), Log: i.log.Named("offload"),

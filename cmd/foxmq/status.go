@@ -26,7 +26,10 @@ same token, if any, is sent to all nodes; it may also be in FOXMQ_ADMIN_TOKEN.
 A second table shows the members that were not asked, as the other nodes see them: whether they are connected and for how long,
 how far their clocks are ahead, and the highest machine level that they support.
 
-Below the tables is a line for each problem that a node reports, with its remedy. With --json they are in the field "problems".
+Below the tables is each node's load in the last 5 seconds; --verbose adds its traffic with each peer. A node that is catching
+up shows its progress and the time left.
+
+Then follows a line for each problem that a node reports, with its remedy. With --json they are in the field "problems".
 
 LAG is how many transactions a node is behind the most advanced node that was asked. Nodes with the same INDEX must have the
 same HASH. With --verbose, UNANSWERED is how many of the node's events the peer has not acknowledged yet, and DELAY is the

@@ -41,6 +41,7 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 		return err
 	}
 	for _, s := range nodes {
+		writeLoad(w, s)
 		if s.Alone {
 			fmt.Fprintf(w, "node %d is %s\n", s.Member, status.AloneNote)
 		}
@@ -60,6 +61,7 @@ func writeTable(w io.Writer, answers []answer, verbose bool) error {
 		for _, a := range answers {
 			writePeers(t, &a.status, highest, indexes)
 		}
+		writeTraffic(t, nodes)
 	}
 	return t.Flush()
 }

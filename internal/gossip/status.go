@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +15,8 @@ type counters struct {
 	doubles                                              atomic.Uint64
 	requestsServed, requestsRefused, requestsDelayed     atomic.Uint64
 	bytesServed, bytesRepeated                           atomic.Uint64
+
+	wire wireCounter
 }
 
 // Stats describes incoming connections. The counts are since the start.
@@ -51,6 +54,8 @@ type PeerStatus struct {
 	Protocol   int           // version of foxmq-gossip, 2 to 4; 0 if not connected
 	RemoteAddr string        // the address of the connection; "" if not connected
 	RTT        time.Duration // smoothed round-trip time, 0 if unknown
+	MinRTT     time.Duration // shortest round-trip time of the connection, 0 if unknown
+	Wire       Wire
 
 	Connects                uint64 // connections in either direction
 	MessagesIn, MessagesOut uint64
@@ -88,10 +93,61 @@ func (p *peer) status() PeerStatus {
 		RequestsServed: p.requestsServed.Load(), RequestsRefused: p.requestsRefused.Load(),
 		RequestsDelayed: p.requestsDelayed.Load(), BytesServed: p.bytesServed.Load(),
 	}
+
+	s.Wire = p.wire.read(p.currentLink)
+	s.Wire.Out += s.BytesRepeated
+
 	if l := p.currentLink(); l != nil {
 		s.Connected, s.Protocol = true, l.protocol
 		s.RemoteAddr = l.conn.RemoteAddr().String()
-		s.RTT = l.conn.ConnectionStats().SmoothedRTT
+		stats := l.conn.ConnectionStats()
+		s.RTT, s.MinRTT = stats.SmoothedRTT, stats.MinRTT
 	}
 	return s
+}
+
+// Wire counts the bytes of all datagrams that were exchanged with a peer. It includes the headers of
+// UDP and IP, except those of copies.
+type Wire struct {
+	In, Out uint64
+	Lost    uint64 // the part of Out that QUIC has taken for lost
+}
+
+// The size of the IP and UDP headers of a datagram.
+const headersIPv4, headersIPv6 = 28, 48
+
+// plus returns w with the datagrams of a link, which may be closed or nil.
+func (w Wire) plus(l *link) Wire {
+	if l == nil {
+		return w
+	}
+	headers := uint64(headersIPv6)
+	if addrPort(l.conn.RemoteAddr()).Addr().Unmap().Is4() {
+		headers = headersIPv4
+	}
+
+	s := l.conn.ConnectionStats()
+	w.In += s.BytesReceived + headers*s.PacketsReceived
+	w.Out += s.BytesSent + headers*s.PacketsSent
+	w.Lost += s.BytesLost
+	return w
+}
+
+// wireCounter adds up QUIC's counts over a peer's links. It misses a link that begins and ends between
+// two readings.
+type wireCounter struct {
+	mu      sync.Mutex
+	latest  *link // guarded by mu
+	earlier Wire  // of the links before latest; guarded by mu
+}
+
+func (c *wireCounter) read(current func() *link) Wire {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if l := current(); l != nil && l != c.latest {
+		c.earlier = c.earlier.plus(c.latest)
+		c.latest = l
+	}
+	return c.earlier.plus(c.latest)
 }

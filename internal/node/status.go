@@ -30,6 +30,11 @@ type Status struct {
 	Waiting   int    `json:"waiting"`   // events that wait for a parent or a round
 	Missing   int    `json:"missing"`   // events that peers are asked for
 
+	Gap        Gap           `json:"gap"`
+	Unread     int           `json:"unread"`      // messages of peers that wait for the consensus loop
+	WindowFull time.Duration `json:"window_full"` // total time that transactions waited for peers to receive others
+	Pause      time.Duration `json:"pause"`       // time kept between own events, so that a slow peer keeps up
+
 	List membership.Status `json:"list"` // the members, and proposals for the next list
 
 	PoolCount    int `json:"pool_count"`    // transactions submitted here and not applied yet
@@ -72,6 +77,7 @@ type PeerStatus struct {
 	Connected bool          `json:"connected"` // messages can be sent to it
 	Lag       uint64        `json:"lag"`       // how many events this node has made since the last one that the peer's events refer to
 	Delay     time.Duration `json:"delay"`     // estimated time that a message takes to it
+	Late      time.Duration `json:"late"`      // how much later it confirms events than Delay explains
 	Deaths    uint64        `json:"deaths"`    // how often it was declared dead
 
 	Unresponsive bool `json:"unresponsive"` // it is connected, but has not kept up for the node timeout
@@ -119,6 +125,12 @@ func (n *Node) Status() Status {
 		s.State, s.Round, s.Dropped = stateNames[p.State], p.Pending, p.Dropped
 		s.Own, s.Unordered, s.Waiting, s.Missing = p.Own, p.Unordered, p.Waiting, p.Missing
 		s.Double, s.Peers = p.Double.Seq, n.peerStatus(p)
+		s.Gap = n.gap(p)
+		s.WindowFull = time.Duration(p.WindowFull)
+		s.Pause = time.Duration(p.Pause)
+	}
+	for _, box := range n.peers {
+		s.Unread += len(box.mail)
 	}
 	if n.member() {
 		s.OverBudget = n.applied.Skipped[n.number()].Load()
@@ -139,6 +151,7 @@ func (n *Node) peerStatus(of *driver.Status) (peers []PeerStatus) {
 				Member: n.list.Members[i].Number, Connected: p.Connected, Lag: p.Lag, Delay: time.Duration(p.Delay), Deaths: n.deaths(i),
 				Forks: p.Forks, BadSignatures: n.peers[i].bad.Load(), Slowed: time.Duration(n.peers[i].throttle.slowed.Load()),
 				Handed: p.Handed, Again: p.Again, Speaks: n.levels.supported(i), ClockAhead: offsets[i],
+				Late:         time.Duration(p.Late),
 				Unresponsive: p.Connected && n.unresponsive(i),
 				OverBudget:   n.applied.Skipped[n.list.Members[i].Number].Load(),
 			})

@@ -68,6 +68,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has been behind other nodes for minutes"
           description: Check its processor, disk and network.
+      - alert: FoxMQProcessorTooSlow
+        expr: avg_over_time(foxmq_problems{kind="processor_too_slow"}[5m]) > 0.5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The processor of {{ $labels.instance }} is too slow for its load"
+          description: Publish less, raise the node's CPU limit, or move it to a faster machine.
+      - alert: FoxMQLinkTooSlow
+        expr: avg_over_time(foxmq_problems{kind="link_too_slow"}[5m]) > 0.5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The link of {{ $labels.instance }} is too slow for its load"
+          description: Publish less, or give the node a faster link. foxmq status -v shows its traffic.
       - alert: FoxMQPoolNearlyFull
         expr: |
           foxmq_problems{kind="pool_nearly_full"} > 0

@@ -2,8 +2,6 @@ package inspect
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
 	"github.com/foxmq/foxmq/internal/util/histogram"
@@ -30,6 +28,7 @@ type Node struct {
 	// Nodes of earlier releases do not report the following fields.
 	History  *Stream   `json:"history,omitzero" jsonschema:"the part of the ordered stream that the node keeps on disk"`
 	Problems []Problem `json:"problems,omitzero" jsonschema:"the problems that the node reports"`
+	Load     *Load     `json:"load,omitzero" jsonschema:"processor use and traffic in the last 5 seconds, and the progress of catching up"`
 }
 
 // Stream sums up the part of the ordered stream that a node keeps.
@@ -140,13 +139,7 @@ type Problem struct {
 }
 
 // Reporters names the nodes that report the problem: "node 2", or "nodes 0, 1".
-func (p Problem) Reporters() string {
-	numbers := strings.ReplaceAll(strings.Trim(fmt.Sprint(p.Nodes), "[]"), " ", ", ")
-	if len(p.Nodes) == 1 {
-		return "node " + numbers
-	}
-	return "nodes " + numbers
-}
+func (p Problem) Reporters() string { return numbered("node", p.Nodes) }
 
 // Problems lists what is wrong in the whole cluster.
 type Problems struct {

@@ -25,7 +25,7 @@ type kind struct {
 
 // kinds lists all kinds of problems. The overview page, foxmq status and the log all use it, and tests compare the alert rules and
 // docs/reference/problems.md with it. Problems of equal severity are shown in this order, which puts causes before their effects.
-var kinds = slices.Concat(diskKinds, nodeKinds, memberKinds, queueKinds, bridgeKinds, lossKinds(), clientKinds)
+var kinds = slices.Concat(diskKinds, loadKinds, nodeKinds, memberKinds, queueKinds, bridgeKinds, lossKinds(), clientKinds)
 
 // kindIndex returns the index of a kind in kinds, or -1 if only a later release knows it.
 func kindIndex(name string) int {
@@ -49,9 +49,10 @@ func printable(text string) string { return bridge.Printable(text, 600) }
 // check holds the data that each kind's find function examines, and collects the problems that they find.
 type check struct {
 	*Status
-	queues []replica.QueueView
-	now    time.Time
-	past   counters // earlier values of the counters; nil if only this one status is known
+	queues   []replica.QueueView
+	now      time.Time
+	past     counters // earlier values of the counters; nil if only this one status is known
+	shortage shortage
 
 	found []inspect.Problem
 

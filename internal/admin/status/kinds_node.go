@@ -58,6 +58,22 @@ var diskKinds = []kind{{
 	},
 }}
 
+var loadKinds = []kind{{
+	name: "processor_too_slow", alert: "FoxMQProcessorTooSlow", severity: inspect.Warning, brief: true,
+	title:  "this processor is too slow for this load",
+	remedy: "publish less, raise the node's CPU limit, or move it to a faster machine",
+	find: func(l *check) {
+		l.report(l.shortage.processor != "", "", "%s: %s", l.kind.title, l.shortage.processor)
+	},
+}, {
+	name: "link_too_slow", alert: "FoxMQLinkTooSlow", severity: inspect.Warning, brief: true,
+	title:  "this link is too slow for this load",
+	remedy: "publish less, or give the node a faster link",
+	find: func(l *check) {
+		l.report(l.shortage.link != "", "", "%s: %s", l.kind.title, l.shortage.link)
+	},
+}}
+
 // These reasons for not being ready have their own kinds of problem, and are not reported as not_ready.
 const (
 	reasonNoQuorum = "no quorum"

@@ -27,10 +27,11 @@ import (
 // scene is a node's status at one moment.
 type scene struct {
 	Status
-	queue  replica.QueueView
-	ledger loss.Ledger
-	now    time.Time
-	count  uint64 // for counters: it grows by 1,000 a minute
+	queue    replica.QueueView
+	shortage shortage
+	ledger   loss.Ledger
+	now      time.Time
+	count    uint64 // for counters: it grows by 1,000 a minute
 }
 
 // healthy returns a busy node of four at which nothing is wrong.
@@ -59,6 +60,9 @@ func faults() map[string]func(*scene) {
 		"disk_nearly_full":   func(s *scene) { s.Store.DiskFree = lowDisk - 1 },
 		"no_checkpoint":      func(s *scene) { s.Store.CheckpointTime = time.Unix(1, 0) },
 		"history_incomplete": func(s *scene) { s.History.Low = true },
+
+		"processor_too_slow": func(s *scene) { s.shortage.processor = "the node uses 2.00 of 2 cores" },
+		"link_too_slow":      func(s *scene) { s.shortage.link = "the node sends 1.0 Mbit/s" },
 
 		"no_quorum":        func(s *scene) { s.Ready, s.Reason, s.Node.Quorum, s.Node.Connected = false, "no quorum", false, 1 },
 		"withdrawn":        func(s *scene) { s.Ready, s.Reason, s.Node.Withdrawn = false, "too slow", "too slow" },
@@ -134,6 +138,7 @@ func (w *watched) after(d time.Duration, faults ...func(*scene)) Status {
 	}
 	s.Losses = s.ledger.Snapshot()
 	s.SetLimits(Limits{100, 100, 100})
+	w.meter.shortage = s.shortage
 	w.queues.Store(&[]replica.QueueView{s.queue})
 	status := w.examine(s.Status, w.now)
 	w.journal.update(status.Problems, w.now)

@@ -63,6 +63,7 @@ func numbers(t *testing.T, of reflect.Type, path string) (all []string) {
 			switch reflect.Zero(is).Interface().(type) {
 			case []gossip.PeerStatus, []node.PeerStatus, []sources.Status, []bridge.Status, []loss.Total:
 			case []int, []membership.Proposal: // numbers of members count nothing
+			case []inspect.Traffic: // rates of the peers' counters
 			case []inspect.Limit: // they repeat other numbers
 			case []inspect.Problem, []loss.Tally: // they are only counted, since clients choose their names
 			default:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin/inspect"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/cores"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -23,12 +24,16 @@ const (
 
 // Monitor finds a node's problems, and logs when each begins and ends. Its methods may be called from any goroutine.
 type Monitor struct {
+	// Processor measures the processor use; nil: it is unknown. Set it before Run.
+	Processor *cores.Watch
+
 	read       func() Status
 	readQueues func() ([]replica.QueueView, error)
 	queues     atomic.Pointer[[]replica.QueueView]
 	journal    *journal // only Run uses it
 
 	mu    sync.Mutex
+	meter loadMeter         // guarded by mu
 	past  counters          // guarded by mu
 	since map[key]time.Time // when each condition that holds was first seen; guarded by mu
 }
@@ -61,14 +66,31 @@ func (m *Monitor) Run(ctx context.Context) {
 			}
 		}
 	})
-	for {
-		s := m.Status()
+
+	times, ok := m.sleep(ctx, 0)
+	for ; ok; times, ok = m.sleep(ctx, pace.Next(checkInterval)) {
+		s := m.measure(times)
 		queues.Store(int64(s.Node.Machine.WorkQueues))
 		m.journal.update(s.Problems, time.Now())
-		if !pace.Sleep(ctx, pace.Next(checkInterval)) {
-			return
-		}
 	}
+}
+
+// sleep waits for d, and returns the processor times. ok is false if ctx has ended.
+func (m *Monitor) sleep(ctx context.Context, d time.Duration) (t cores.Times, ok bool) {
+	if m.Processor == nil {
+		return cores.Times{}, pace.Sleep(ctx, d)
+	}
+	return m.Processor.Sleep(ctx, d)
+}
+
+// measure is like Status, but first updates the load.
+func (m *Monitor) measure(processor cores.Times) Status {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	s, now := m.read(), time.Now()
+	m.meter.add(&reading{at: now, node: s.Node, peers: s.Peers, processor: processor})
+	return m.examine(s, now)
 }
 
 // Status returns the node's status with its problems.
@@ -79,7 +101,8 @@ func (m *Monitor) Status() Status {
 }
 
 func (m *Monitor) examine(s Status, now time.Time) Status {
-	l := check{Status: &s, queues: *m.queues.Load(), now: now, past: m.past}
+	s.Load = m.meter.load
+	l := check{Status: &s, queues: *m.queues.Load(), now: now, past: m.past, shortage: m.meter.shortage}
 	s.Problems = m.dropTooRecent(l.all(), now)
 	m.past.forget(now)
 	return s

@@ -50,6 +50,8 @@ type Status struct {
 	Memory  Memory              `json:"memory"`
 	Store   *Store              `json:"store,omitempty"` // nil: the node stores nothing on disk
 
+	Load *inspect.Load `json:"load,omitempty"` // nil: the node runs an earlier release, or has just started
+
 	Losses   []loss.Total      `json:"losses"` // acknowledged messages that were dropped, by reason
 	Limits   []inspect.Limit   `json:"limits"`
 	Problems []inspect.Problem `json:"problems"` // nil: the node runs an earlier release
@@ -122,7 +124,7 @@ func (s *Status) Reading(keepStream string, uptime time.Duration) inspect.Readin
 	n := inspect.Node{
 		Node: s.Member, Version: s.Version, Ready: s.Ready, Reason: s.Reason, Uptime: uptime.Milliseconds(), Index: s.Node.Index,
 		Round: s.Node.Round, Level: s.Node.Level.Level, Peers: s.Node.Connected, Connections: b.Clients,
-		Memory: s.Memory.Resident, DiskFree: s.Store.DiskFree, Limits: s.Limits, Problems: s.Problems,
+		Memory: s.Memory.Resident, DiskFree: s.Store.DiskFree, Limits: s.Limits, Problems: s.Problems, Load: s.Load,
 		History: &inspect.Stream{Keep: keepStream, Bytes: s.History.Bytes, First: s.History.First, Missing: s.History.Missing},
 	}
 	if n.Memory < 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/gossip/rpc"
 	"github.com/foxmq/foxmq/internal/util/container"
 )
@@ -28,6 +29,25 @@ type node struct {
 	Says    *inspect.Node // the node's report; nil if it did not answer
 	Silence string        // why it did not answer
 	Meters  []meter
+}
+
+// Shortages returns the node's reports that its processor or link is too slow.
+func (n node) Shortages() (found []inspect.Problem) {
+	for _, kind := range []string{"processor_too_slow", "link_too_slow"} {
+		if p := container.Find(n.Says.Problems, func(p inspect.Problem) bool { return p.Kind == kind }); p.Kind != "" {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// Traffic returns the node's traffic with each peer. A faulty node could report any number of peers.
+func (n node) Traffic() []inspect.Traffic {
+	if n.Says.Load == nil {
+		return nil
+	}
+	all := n.Says.Load.Traffic
+	return all[:min(len(all), event.MaxMembers)]
 }
 
 // meter shows how much of a limit is used.

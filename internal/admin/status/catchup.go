@@ -1,0 +1,51 @@
+package status
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/node"
+)
+
+// catchUpWindow is the time over which the speed of catching up is measured.
+const catchUpWindow = 10 * time.Second
+
+// catchUp estimates when a node will have caught up, from how fast its gap shrinks.
+type catchUp struct {
+	by      string
+	largest uint64   // the largest gap since by changed
+	gaps    []sample // oldest first; only the first may be older than catchUpWindow
+}
+
+// update takes the present gap, and returns the progress, or nil if the node is not catching up.
+func (c *catchUp) update(s *node.Status, now time.Time) *inspect.CatchUp {
+	left := s.Gap.Left
+	if s.Gap.By != c.by {
+		*c = catchUp{by: s.Gap.By}
+	}
+	if c.by == "" {
+		return nil
+	}
+
+	c.largest = max(c.largest, left, 1)
+	c.gaps = append(c.gaps, sample{now, left})
+	for len(c.gaps) > 1 && now.Sub(c.gaps[1].at) >= catchUpWindow {
+		c.gaps = slices.Delete(c.gaps, 0, 1)
+	}
+
+	progress := &inspect.CatchUp{By: c.by, Percent: s.Catchup}
+	if c.by == node.ByGossip {
+		progress.Percent = int(100 - 100*float64(max(left, 1))/float64(c.largest))
+	}
+
+	first := c.gaps[0]
+	span := now.Sub(first.at)
+	if left < first.value {
+		progress.Seconds = new(math.Ceil(span.Seconds() * float64(left) / float64(first.value-left)))
+	} else {
+		progress.Stuck = span >= catchUpWindow
+	}
+	return progress
+}

@@ -1,0 +1,121 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/cores"
+)
+
+// loadReadings is how many readings the load is computed from. They span 5 s.
+const loadReadings = 6
+
+// reading is what one check has found.
+type reading struct {
+	at        time.Time
+	node      node.Status
+	peers     []gossip.PeerStatus
+	processor cores.Times
+}
+
+func (r *reading) peer(member int) gossip.PeerStatus {
+	return container.Find(r.peers, func(p gossip.PeerStatus) bool { return p.Member == member })
+}
+
+// readings are the latest readings, oldest first. Its methods need at least one.
+type readings []*reading
+
+func (w readings) ends() (first, last *reading) { return w[0], w[len(w)-1] }
+
+// perSecond returns the rate of something that has grown by so much during the readings.
+func (w readings) perSecond(growth float64) float64 {
+	first, last := w.ends()
+	return max(0, growth) / max(checkInterval, last.at.Sub(first.at)).Seconds()
+}
+
+// mostly reports whether a condition holds in more than half of a full set of readings.
+func (w readings) mostly(holds func(*reading) bool) bool {
+	return container.Count(w, holds) > loadReadings/2
+}
+
+// loadMeter turns a node's counters into its present load.
+type loadMeter struct {
+	readings readings
+	catchUp  catchUp
+
+	load     *inspect.Load // immutable
+	shortage shortage
+}
+
+// add takes a reading, and computes the load anew.
+func (m *loadMeter) add(r *reading) {
+	if len(m.readings) == loadReadings {
+		m.readings = slices.Delete(m.readings, 0, 1)
+	}
+	m.readings = append(m.readings, r)
+
+	w := m.readings
+	m.load = &inspect.Load{Processor: w.processor(), Traffic: w.traffic(), CatchUp: m.catchUp.update(&r.node, r.at)}
+	m.load.Pause, m.load.PausesFor = w.pause()
+	m.shortage = w.shortage(m.load)
+}
+
+func (w readings) processor() *inspect.Processor {
+	first, last := w.ends()
+	before, now := first.processor, last.processor
+	if now.Used == 0 {
+		return nil
+	}
+	return &inspect.Processor{
+		Cores:   cores.Count(),
+		Seconds: now.Used.Seconds(),
+		Used:    w.perSecond((now.Used - before.Used).Seconds()),
+		Queued:  w.perSecond((now.Queued - before.Queued).Seconds()),
+		Stopped: w.perSecond((now.Stopped - before.Stopped).Seconds()),
+	}
+}
+
+func (w readings) traffic() []inspect.Traffic {
+	first, last := w.ends()
+	return container.Map(last.peers, func(now gossip.PeerStatus) inspect.Traffic {
+		before := first.peer(now.Member)
+		return inspect.Traffic{
+			Member: now.Member,
+			In:     inspect.ByteRate(w.perSecond(float64(now.Wire.In) - float64(before.Wire.In))),
+			Out:    inspect.ByteRate(w.perSecond(float64(now.Wire.Out) - float64(before.Wire.Out))),
+		}
+	})
+}
+
+// pause returns the average seconds that the node keeps between its events, and for which members.
+func (w readings) pause() (seconds float64, members []int) {
+	var pause, latest time.Duration
+	late := map[int]time.Duration{}
+	for i, r := range w[1:] {
+		if r.node.Own == w[i].node.Own { // without events, the figures are old
+			continue
+		}
+		pause += r.node.Pause / time.Duration(len(w)-1)
+		for _, p := range r.node.Peers {
+			if p.Connected {
+				late[p.Member] += p.Late
+				latest = max(latest, late[p.Member])
+			}
+		}
+	}
+	if pause < time.Millisecond {
+		return 0, nil
+	}
+
+	for member, by := range late {
+		if by > latest/2 {
+			members = append(members, member)
+		}
+	}
+	slices.Sort(members)
+	return pause.Seconds(), members
+}

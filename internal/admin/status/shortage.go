@@ -1,0 +1,117 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/admin/inspect"
+)
+
+const (
+	// slowOrder is the time to order from which a node's publishers count as slowed.
+	slowOrder = time.Second
+	// longLag is the lag from which a node counts as behind. Members report their index once a second.
+	longLag = 1500 * time.Millisecond
+	// A path is congested if its datagrams wait for longQueue, or one byte in lossyBytes is lost.
+	longQueue  = 30 * time.Millisecond
+	lossyBytes = 50
+	// leastTraffic, 64 kbit/s, is more than a node exchanges when it only waits for its peers.
+	leastTraffic inspect.ByteRate = 8000
+)
+
+// shortage has the figures of the resource that is too slow for the load. At most one field is set.
+type shortage struct{ processor, link string }
+
+// symptoms are the ways in which a node suffers from its load.
+type symptoms struct {
+	behind     bool // it is behind the others, and does not gain on them
+	windowFull bool // its transactions wait until the peers have received earlier ones
+	slow       bool // its transactions take long, although rounds are decided
+	inputWaits bool // what it has received waits for the node itself
+}
+
+// shortage finds out whether the node suffers from its load, and why. The processor comes first,
+// since a process that cannot run also measures long round trips.
+func (w readings) shortage(load *inspect.Load) shortage {
+	_, last := w.ends()
+	catchesUp := load.CatchUp != nil && last.node.Connected > 0
+	if len(w) < loadReadings || !last.node.Quorum && !catchesUp {
+		return shortage{}
+	}
+
+	s := w.symptoms(load)
+	if p := load.Processor; p != nil && s.lacksProcessor(p) {
+		return shortage{processor: "the node uses " + p.String()}
+	}
+	return shortage{link: w.slowLink(s, load.Total())}
+}
+
+func (w readings) symptoms(load *inspect.Load) symptoms {
+	first, last := w.ends()
+	orders := last.node.Round > first.node.Round
+	lags := w.mostly(func(r *reading) bool { return r.node.Gap.Lag >= longLag || r.node.Gap.By != "" })
+	gains := load.CatchUp != nil && load.CatchUp.Seconds != nil
+
+	waits := orders && w.mostly(func(r *reading) bool { return r.node.PoolCount > 0 })
+	applied := last.node.OrderLatency.Sub(first.node.OrderLatency)
+	return symptoms{
+		behind:     lags && !gains && (load.CatchUp != nil || last.node.Gap.Lag >= longLag),
+		windowFull: waits && w.perSecond((last.node.WindowFull-first.node.WindowFull).Seconds()) >= 0.5,
+		slow:       waits && !lags && applied.Seconds >= slowOrder.Seconds()*float64(applied.Count()),
+		inputWaits: w.mostly(func(r *reading) bool { return r.node.Unread > 0 || r.node.BacklogBytes > 0 }),
+	}
+}
+
+func (s symptoms) lacksProcessor(p *inspect.Processor) bool {
+	usesRation := p.Used >= (1-p.Stopped)/3
+	wanted := p.Used + p.Queued
+	switch {
+	case p.Stopped >= 0.5 && usesRation: // that alone delays each message
+		return true
+	case !s.behind && !s.windowFull && !s.slow:
+		return false
+	case p.Stopped >= 0.5, p.Stopped >= 0.2 && usesRation:
+		return true
+	case s.inputWaits: // ordering and applying can each use only one core
+		return wanted >= 0.8
+	}
+	return wanted >= 0.9*float64(p.Cores)
+}
+
+// slowLink describes the node's link if it explains the symptoms, and otherwise returns "".
+func (w readings) slowLink(s symptoms, total inspect.Traffic) string {
+	if s.inputWaits || max(total.In, total.Out) < leastTraffic {
+		return ""
+	}
+
+	queues, congested := w.congestion()
+	switch {
+	case s.behind && total.In > total.Out:
+		return fmt.Sprintf("the node receives %v and sends %v, and stays behind the others", total.In, total.Out)
+	case (s.windowFull || s.behind) && congested, s.slow && queues:
+		return fmt.Sprintf("the node sends %v and receives %v, and its publishers wait", total.Out, total.In)
+	}
+	return ""
+}
+
+// congestion reports whether the paths to all connected peers have a queue, and whether all have a
+// queue or losses. If one path is free, the bottleneck is not at this node.
+func (w readings) congestion() (queues, congested bool) {
+	first, last := w.ends()
+	queues, congested = true, true
+	for _, now := range last.peers {
+		if !now.Connected {
+			continue
+		}
+		queue := w.mostly(func(r *reading) bool {
+			p := r.peer(now.Member)
+			return p.RTT-p.MinRTT >= max(longQueue, p.MinRTT/4) // long paths have more jitter
+		})
+		before := first.peer(now.Member)
+		lossy := lossyBytes*(now.Wire.Lost-before.Wire.Lost) > now.Wire.Out-before.Wire.Out
+
+		queues = queues && queue
+		congested = congested && (queue || lossy)
+	}
+	return queues, congested
+}
