@@ -30,14 +30,14 @@ func (n *Node) reachesQuorum(p *driver.Status) bool {
 
 	// Reports of peers also hold in an idle cluster. Decided rounds also cover longer paths, and peers
 	// of a release that does not report its connections.
-	return connected+n.relayed(p)+1 >= n.quorum || n.decisions.recent(n.cfg.Now())
+	return connected+n.relayed(p)+1 >= n.quorum || n.decisions.recent(n.cfg.Now)
 }
 
 // relayed counts the members that this node reaches only through a peer. If the peer lies, the node
 // finds that nothing is ordered, as it does with a member that is connected and takes no part.
 func (n *Node) relayed(p *driver.Status) int {
 	relays := n.relays.Load()
-	if relays == nil {
+	if relays == nil || len(*relays) == 0 {
 		return 0
 	}
 
@@ -71,17 +71,17 @@ type decisions struct {
 	last atomic.Int64 // 0: not with its present connections
 
 	// Only the loop uses these.
-	connected int
-	changedAt int64 // when connected last changed
+	reached   int   // how many members the node reaches, directly or through a peer
+	changedAt int64 // when reached last changed
 	pending   uint64
 }
 
-func (d *decisions) observe(s *driver.Status, connected int, now int64) {
-	if connected < d.connected {
+func (d *decisions) observe(s *driver.Status, reached int, now int64) {
+	if reached < d.reached {
 		d.last.Store(0)
 	}
-	if connected != d.connected {
-		d.connected = connected
+	if reached != d.reached {
+		d.reached = reached
 		d.changedAt = now
 	}
 
@@ -91,7 +91,7 @@ func (d *decisions) observe(s *driver.Status, connected int, now int64) {
 	d.pending = s.Pending
 }
 
-func (d *decisions) recent(now int64) bool {
+func (d *decisions) recent(now func() int64) bool {
 	last := d.last.Load()
-	return last != 0 && now-last < readyPatience
+	return last != 0 && now()-last < readyPatience
 }

@@ -140,14 +140,15 @@ func (n *Node) lagTime() int64 {
 func (l *loop) trackProgress(s *driver.Status) {
 	n := l.node
 	n.oldestWait()
-	n.decisions.observe(s, int(n.connected.Load()), l.inputsRead)
+	relayed := n.relayed(s)
+	n.decisions.observe(s, int(n.connected.Load())+relayed, l.inputsRead)
 	if s.State != driver.Behind && n.backlog.Bytes() < applier.SoftBacklog {
 		n.lagging.Store(0)
 	} else if n.lagging.Load() == 0 {
 		n.lagging.Store(n.cfg.Now())
 	}
 	active := container.Count(s.Peers, func(p driver.PeerStatus) bool { return p.Connected && !p.Observing })
-	few := active+n.relayed(s)+1 < n.quorum // this node counts too
+	few := active+relayed+1 < n.quorum // this node counts too
 	if !n.Quorum() || n.lagTime() > readyPatience || few && !l.tooFewActive {
 		n.proof.revoke()
 	}

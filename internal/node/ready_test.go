@@ -270,3 +270,23 @@ func TestReadyMeansUpToDate(t *testing.T) {
 		}
 	})
 }
+
+// TestReadyWhileRoundsAreDecided: no peer reports its connections here, as with an earlier release.
+func TestReadyWhileRoundsAreDecided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWatched(t)
+		w.start(0, 1, 2, 3)
+		w.ready(0, 1, 2, 3)
+		w.disconnect(0, 2)
+		w.disconnect(0, 3)
+		w.says("no quorum", 0)
+
+		for i := range 20 {
+			w.submit(0, 10*i, 1)
+			time.Sleep(500 * time.Millisecond)
+			if is, why := w.members[0].node.Ready(); i >= 10 && !is {
+				t.Fatalf("the node orders, and says %q", why)
+			}
+		}
+	})
+}

@@ -41,7 +41,7 @@ func (w *Watch) Sleep(ctx context.Context, d time.Duration) (t Times, ok bool) {
 		w.times.Stopped += probe(end, func(d time.Duration) bool { return pace.Sleep(ctx, d) })
 		w.times.Queued += max(0, queued()-before) // a thread may have ended
 	}
-	ok = pace.Sleep(ctx, time.Until(end)) && ctx.Err() == nil
+	ok = pace.Sleep(ctx, time.Until(end))
 
 	used := Used()
 	w.works = used-w.times.Used > d/idleShare

@@ -1,0 +1,93 @@
+package status
+
+import (
+	"testing"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/gossip"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/util/cores"
+)
+
+// busyReading returns the reading of a healthy node that has worked for a time.
+func busyReading(since time.Duration) *reading {
+	seconds := uint64(since / time.Second)
+	r := &reading{at: time.Unix(0, 0).Add(since), processor: cores.Times{Used: since / 10}}
+	r.node = node.Status{Quorum: true, Connected: 3, Round: seconds}
+	for member := range 3 {
+		wire := gossip.Wire{In: 1e5 * seconds, Out: 1e4 * seconds}
+		r.peers = append(r.peers, gossip.PeerStatus{Member: member, Connected: true, Wire: wire})
+	}
+	return r
+}
+
+func TestShortageNamesTheCause(t *testing.T) {
+	type sign func(r *reading, since time.Duration)
+	var (
+		behind   sign = func(r *reading, _ time.Duration) { r.node.Gap.Lag = 5 * time.Second }
+		waits    sign = func(r *reading, d time.Duration) { r.node.PoolCount, r.node.WindowFull = 9, d }
+		unread   sign = func(r *reading, _ time.Duration) { r.node.Unread = 8 }
+		oneCore  sign = func(r *reading, d time.Duration) { r.processor.Used = d }
+		crowded  sign = func(r *reading, d time.Duration) { r.processor.Queued = d }
+		rationed sign = func(r *reading, d time.Duration) { r.processor.Stopped = d * 9 / 10 }
+		resting  sign = func(r *reading, d time.Duration) { r.processor.Used = d / 100 }
+		noQuorum sign = func(r *reading, _ time.Duration) { r.node.Quorum = false }
+	)
+	queues := func(peers int) sign {
+		return func(r *reading, _ time.Duration) {
+			for i := range peers {
+				r.peers[i].RTT = time.Second
+			}
+		}
+	}
+
+	for name, c := range map[string]struct {
+		signs           []sign
+		processor, link bool
+	}{
+		"busy, but keeps up":     {signs: []sign{oneCore, unread}},
+		"slow processor":         {signs: []sign{behind, unread, oneCore}, processor: true},
+		"crowded machine":        {signs: []sign{behind, unread, crowded}, processor: true},
+		"ration that is used":    {signs: []sign{rationed, waits, queues(3)}, processor: true},
+		"ration that suffices":   {signs: []sign{rationed, resting}},
+		"slow disk":              {signs: []sign{behind, unread}},
+		"slow uplink":            {signs: []sign{waits, queues(3)}, link: true},
+		"slow downlink":          {signs: []sign{behind}, link: true},
+		"two peers' slow links":  {signs: []sign{waits, queues(2)}},
+		"waits without a quorum": {signs: []sign{waits, queues(3), noQuorum}},
+	} {
+		var m loadMeter
+		for since := time.Second; since < 10*time.Second; since += time.Second {
+			r := busyReading(since)
+			for _, show := range c.signs {
+				show(r, since)
+			}
+			m.add(r)
+		}
+		if got := m.shortage; (got.processor != "") != c.processor || (got.link != "") != c.link {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestCatchUpEstimatesEachStep(t *testing.T) {
+	var c catchUp
+	for _, step := range []struct {
+		second int64
+		by     string
+		left   uint64
+		want   string
+	}{
+		{0, node.ByGossip, 100, "catching up by gossip, 0 % done"},
+		{10, node.ByGossip, 200, "catching up by gossip, 0 % done, but the gap does not shrink"},
+		{20, node.ByGossip, 150, "catching up by gossip, 25 % done, about 30s left"},
+		{21, node.ByCheckpoint, 91, "catching up by checkpoint, 7 % done"},
+		{22, node.ByCheckpoint, 90, "catching up by checkpoint, 7 % done, about 1m30s left"},
+		{23, node.ByLog, 5, "catching up by log, 7 % done"},
+	} {
+		s := &node.Status{Catchup: 7, Gap: node.Gap{By: step.by, Left: step.left}}
+		if got := c.update(s, time.Unix(step.second, 0)).String(); got != step.want {
+			t.Errorf("got %q, want %q", got, step.want)
+		}
+	}
+}
