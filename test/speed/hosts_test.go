@@ -241,7 +241,9 @@ func (l *lan) foxmqAt(program, name, title string, size int, flags ...string) ta
 		for i, h := range l.hosts(t, path, size, between) {
 			mqtt, admin := h.forClients+":1883", h.forClients+":9883"
 			key := filepath.Join(dir, fmt.Sprintf("key_%d.pem", i))
-			args := []string{"--mqtt-addr", mqtt, "--admin-addr", admin, "--admin-token", lanToken, "--secret-key-file", key}
+			args := []string{
+				"--mqtt-addr", mqtt, "--admin-addr", admin, "--admin-token", lanToken, "--secret-key-file", key,
+			}
 			node := cluster.NewNode(t, dir, cluster.Program{Path: h.program}, append(args, flags...)...)
 			node.MQTT, node.Admin = mqtt, admin
 			c.Nodes, book = append(c.Nodes, node), append(book, h.forPeers+":19793")
