@@ -99,17 +99,19 @@ func (p *peer) connect(ctx context.Context, patient bool) error {
 	if p.latestLink() != nil { // the peer's own connection came first, and the peer does not know of this one yet
 		return conn.CloseWithError(codeReplaced, "another connection is in use")
 	}
-	return p.sendHello(conn, max(config.HandshakeIdleTimeout, p.t.exchangeTimeout(conn)))
+	return p.sendHello(conn)
 }
 
 // sendHello exchanges hellos on a connection that this node opened, and offers the resulting link.
-func (p *peer) sendHello(conn *quic.Conn, timeout time.Duration) error {
+func (p *peer) sendHello(conn *quic.Conn) error {
 	stream, err := conn.OpenStream()
 	if err != nil {
 		_ = conn.CloseWithError(codeUnresponsive, "no stream")
 		return fmt.Errorf("open stream: %w", err)
 	}
-	_ = stream.SetDeadline(time.Now().Add(timeout))
+
+	// On a thin link, the handshakes of a starting node fill the buffer before any round trip shows it.
+	_ = stream.SetDeadline(time.Now().Add(slowHandshake * p.t.cfg.HandshakeTimeout))
 	mine := p.t.hello(p.nextGeneration())
 	if err = writeHello(stream, mine); err != nil {
 		_ = conn.CloseWithError(codeUnresponsive, "the hello could not be sent")

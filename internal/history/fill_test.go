@@ -229,3 +229,60 @@ func TestForgedPieceIsNotDecoded(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheEndOfTheGapIsSent(t *testing.T) {
+	s := newStream(t, Config{Size: 1 << 30})
+	s.until(900)
+	edge := s.m.Tree()
+	s.until(1000)
+
+	for first, request := range map[uint64]segmentRequest{
+		800: {Index: 900, From: 800, Limit: mostPart},
+		900: {Index: 900, From: 800, Limit: 1},
+	} {
+		answer, err := s.stores[0].serve(t.Context(), &request)
+		must(t, err)
+		g := &segment{first: answer.First, last: 900, data: answer.Attached}
+		if g.first != first || !g.leadsTo(edge) || g.seek(901).offset != len(g.data) {
+			t.Errorf("%+v: %d bytes from index %d", request, len(g.data), g.first)
+		}
+	}
+}
+
+func TestGapsWaitWhileTheNodeCatchesUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStream(t, small)
+		s.until(100)
+		store := s.open(small)
+		store.Yield(true)
+		s.fillFrom(store, s.stores[0])
+
+		for _, want := range []bool{false, true} {
+			time.Sleep(2 * tick)
+			if store.Has(50) != want {
+				t.Errorf("ranges %v", store.Ranges())
+			}
+			store.Yield(false)
+		}
+	})
+}
+
+// An older program ignores the limit, and sends no attachment. This one is slow, too.
+func TestSlowOlderMemberIsHeardAndThenAskedLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		members := rpc.New(rpc.Config{
+			Numbers: func() []int { return []int{0, 1, 2, 3} },
+			Request: func(ctx context.Context, _ int, _ []byte) (io.ReadCloser, error) {
+				time.Sleep(time.Minute)
+				return io.NopCloser(bytes.NewBufferString(`{"answer":{"first":1,"data":"YQ=="}}`)), ctx.Err()
+			},
+		})
+		f := NewFiller(newStream(t).open(small), members, nil, nil)
+		f.source = 1
+
+		answer, err := f.ask(t.Context(), 1, Range{1, 2})
+		if order := f.peers(); err != nil || string(answer.Data) != "a" || order[2] != 1 {
+			t.Errorf("%+v, %v; the next order is %v", answer, err, order)
+		}
+	})
+}

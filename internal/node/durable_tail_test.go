@@ -10,7 +10,9 @@ import (
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/replica"
 	"github.com/foxmq/foxmq/internal/store"
+	"github.com/foxmq/foxmq/internal/util/fair"
 )
 
 // gated is a network that holds back answers with records until the test releases them.
@@ -119,5 +121,50 @@ func TestLogBehindACheckpoint(t *testing.T) {
 		mark := d.agree(0, 0, 1, 2, 3)
 		d.load(1<<30, 50, 0, 1, 2, 3)
 		d.agree(mark.Index+200, 0, 1, 2, 3)
+	})
+}
+
+// TestShortLogIsSentInsteadOfALargeState: the events that a node has missed are no longer in its
+// peers' memory, but they are on their disks, and far smaller than the state.
+func TestShortLogIsSentInsteadOfALargeState(t *testing.T) {
+	if testing.Short() {
+		t.Skip("left to make test-system")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		d := newDurable(t, 4)
+		for i := range d.configs {
+			d.configs[i].Limits = driver.Limits{KeptEvents: 32}
+		}
+		passCheckpoints := func() {
+			until := d.stores[0].Stats().Checkpoints + 3
+			eventually(t, "checkpoints are made", func() bool {
+				d.load(int(d.members[0].node.Status().Index), 1, 0)
+				time.Sleep(100 * time.Millisecond)
+				return d.stores[0].Stats().Checkpoints >= until
+			})
+		}
+
+		d.boot(0, 1, 2, 3)
+		d.load(0, 1, 0)
+		large := &replica.Publish{Connection: 1, Message: replica.Message{Topic: "large", Retain: true}}
+		large.Message.Payload = make([]byte, 1<<20)
+		if err := d.members[0].node.Pool().Submit(t.Context(), fair.Key{}, large, replica.Token{}); err != nil {
+			t.Fatal(err)
+		}
+		passCheckpoints()
+		d.mustHalt(3, nil)
+		passCheckpoints()
+
+		g := &gated{network: d.members[3].net, open: make(chan struct{})}
+		close(g.open)
+		d.members[3].transport = g
+		d.boot(3)
+		index := d.members[0].node.Status().Index
+		eventually(t, "it has caught up", func() bool {
+			return d.members[3].ended() || d.members[3].node.Status().Index >= index
+		})
+		if offers, _, logs := g.asked(); offers > 0 || logs == 0 {
+			t.Errorf("it asked for %d offers and %d logs", offers, logs)
+		}
 	})
 }

@@ -336,9 +336,8 @@ func (l *loop) install(i *installation) error {
 
 // mute reports whether this node must not send gossip, because the peers' answers would delay the transfer of a checkpoint or log.
 func (l *loop) mute() bool {
-	state, f := l.driver.State(), &l.node.fetcher
-	behind := state == driver.Lost || state == driver.Behind
-	return f.readingLog.Load() && state != driver.Active || f.fetching.Load() && behind
+	f := &l.node.fetcher
+	return (f.readingLog.Load() || f.fetching.Load()) && l.driver.State() != driver.Active
 }
 
 // resyncAfterMute tells the driver that messages to all connected peers were lost, once the node may send gossip again (see mute).

@@ -239,3 +239,51 @@ func throwsAway(t *testing.T, offered uint64, keys ...string) {
 		i.Close()
 	}
 }
+
+// The driver may stop being lost during a long transfer, and still be far behind the checkpoint.
+func TestNewerCheckpointIsInstalledThoughNotLost(t *testing.T) {
+	disk, err := store.Open(store.Config{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer disk.Close()
+	target, err := disk.NewImport([]byte("a checkpoint"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer target.Close()
+
+	l := newLoop(newTestNode(t, 4, func(cfg *Config) { cfg.Disk = disk }), &said{})
+	base := driver.Beginning(snapshotEvery, 0)
+	position := &checkpoint.Position{Round: snapshotEvery, Level: 1}
+	if err := l.install(&installation{target: target, position: position, base: &base}); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestResumingIsBounded(t *testing.T) {
+	for name, c := range map[string]struct {
+		runs    time.Duration // each answer, until it breaks
+		answers int
+		want    time.Duration
+	}{
+		"a peer that is down":        {0, 0, 0},
+		"a short transfer":           {3 * time.Second, 1, 6 * time.Second},
+		"a long transfer":            {time.Hour, 1, time.Hour + servedFor},
+		"a peer that keeps breaking": {time.Second, 1000, time.Second + maxResumes*(time.Second+fetchPause)},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			err := resume(t.Context(), func(error) bool { return false }, func() (bool, error) {
+				c.answers--
+				if c.answers >= 0 {
+					time.Sleep(c.runs)
+				}
+				return c.answers >= 0, io.ErrUnexpectedEOF
+			})
+			if took := time.Since(start); err == nil || took != c.want {
+				t.Errorf("%s: %v after %v", name, err, took)
+			}
+		})
+	}
+}

@@ -30,6 +30,9 @@ const (
 	// activePatience is how long, in ns, a node must have been active (making events, or only waiting for permission to) before it stops
 	// reading a log. With Config.Prove, a node that makes events waits instead until one of its transactions is ordered.
 	activePatience = int64(time.Second)
+	// targetLasts is for how many ns the round that a peer names at the start counts as current. After
+	// a longer read the cluster has moved on, which a muted node does not see.
+	targetLasts = int64(2 * time.Second)
 )
 
 // Reasons to stop reading a peer's log.
@@ -113,6 +116,7 @@ func (f *fetcher) readLog(ctx context.Context, peer int) error {
 		zap.Uint64("to_round", target))
 	r := &logReader{
 		node: n, peer: peer, birth: before.Ancient, target: target, begin: before.Pending, pending: before.Pending,
+		started: n.cfg.Now(),
 	}
 	r.progress.Total = max(target, before.Pending+1) - before.Pending
 	f.progress.Store(&r.progress)
@@ -132,6 +136,7 @@ type logReader struct {
 	begin       uint64 // the round that this node was deciding at the start
 	pending     uint64 // the round that this node is deciding now
 	idle        int    // bytes read since pending last changed
+	started     int64  // when the peer named the target, in ns
 	activeSince int64  // since when this node has been active, in ns; 0: it is not
 	progress    checkpoint.Progress
 }
@@ -164,7 +169,7 @@ func (r *logReader) caughtUp() bool {
 	now := n.cfg.Now()
 	r.activeSince = cmp.Or(r.activeSince, now)
 	switch {
-	case r.pending >= r.target:
+	case r.pending >= r.target && now < r.started+targetLasts:
 		return true
 	case n.cfg.Prove && n.driverStatus.Load().State == driver.Active:
 		return n.proof.holds()

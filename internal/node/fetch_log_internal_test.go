@@ -238,6 +238,10 @@ func TestFollowUntilItIsProved(t *testing.T) {
 			t.Error("it stops though nothing of it was ordered")
 		}
 	}
+	f.pending = f.target
+	if caughtUp(driver.Active) {
+		t.Error("it stops at a target that the cluster has passed long ago")
+	}
 	if !caughtUp(driver.Waiting) {
 		t.Error("it reads on though it may make no events, and cannot prove anything")
 	}

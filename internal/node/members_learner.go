@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
-	"errors"
+	"math/bits"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -19,10 +19,11 @@ import (
 )
 
 const (
-	// feedLimit is how long a node reads from one peer before it tries the next, in case the first is faulty. The time
-	// doubles, up to longestFeed, while it is too short to decide a round: on a thin link the events
-	// that each peer repeats at the start may take longer.
-	feedLimit, longestFeed = 30 * time.Second, 16 * time.Minute
+	// feedLimit is how long a node reads from one peer before it tries the next, in case the first is faulty. Each
+	// peer begins with events that the node has, which takes long on a thin link. So a turn lasts
+	// feedShare times as long as the previous one took to decide a round, up to longestFeed.
+	feedLimit, longestFeed = 30 * time.Second, 5 * time.Minute
+	feedShare              = 8
 	// inFlightWait is how long a node waits for events that are still in transit, once it has learned that its peers have begun a later epoch
 	// (hashgraph).
 	inFlightWait = 30 * time.Millisecond
@@ -91,16 +92,12 @@ func (r *feedReader) followFeeds(ctx context.Context) {
 	for pause := time.Duration(0); pace.Sleep(ctx, pause); pause = fetchPause {
 		pending, tooFar := r.node.driverStatus.Load().Pending, false
 		for _, peer := range rand.Perm(len(r.node.peers)) {
-			before := r.node.driverStatus.Load().Pending
-			err := within(ctx, limit, func(ctx context.Context) error {
-				tooFar = r.read(ctx, peer) || tooFar
-				return ctx.Err()
+			_ = within(ctx, limit, func(ctx context.Context) error {
+				far, repeated := r.read(ctx, peer)
+				tooFar = tooFar || far
+				limit = min(max(feedLimit, feedShare*repeated), longestFeed)
+				return nil
 			})
-			if r.node.driverStatus.Load().Pending > before {
-				limit = max(feedLimit, limit/2)
-			} else if errors.Is(err, errTooLong) {
-				limit = min(longestFeed, 2*limit)
-			}
 			r.node.links.asks[peer].Raise() // the feed may have ended because the members changed; ask the peer about that
 		}
 		if tooFar {
@@ -115,6 +112,12 @@ func (r *feedReader) followFeeds(ctx context.Context) {
 func (r *feedReader) reportReady(ctx context.Context) {
 	n := r.node
 	for turn := 0; pace.Sleep(ctx, changeCheckEvery); turn++ {
+		// Each report makes the cluster decide rounds, which this node must read too. If it went on
+		// reporting at every turn, it would never catch up over a thin link.
+		if turn%readyEvery > 0 && bits.OnesCount(uint(turn)) > 1 {
+			continue
+		}
+
 		for _, t := range n.switcher.poll.Load().At(n.applied.Time.Load()).Tallies() {
 			slot := t.List.Find(&n.cfg.Key.PublicKey)
 			if slot < 0 || turn%readyEvery > 0 && slices.Contains(t.Ready, t.List.Members[slot].Number) {
@@ -143,23 +146,27 @@ func (n *Node) trimFeed() {
 }
 
 // read gives the driver the events of a peer's feed, until the feed ends or stalls. It reports whether the peer seems too far
-// ahead for its feed to help.
-func (r *feedReader) read(ctx context.Context, peer int) (tooFar bool) {
+// ahead for its feed to help, and for how long events arrived before a round was decided.
+func (r *feedReader) read(ctx context.Context, peer int) (tooFar bool, repeated time.Duration) {
 	n := r.node
 	p := n.driverStatus.Load()
 	answer, err := transfer.Long(ctx, n.transport, peer, &transfer.FeedRequest{Epoch: n.epoch, Birth: p.Ancient, Pending: p.Pending})
 	if err != nil {
-		return transfer.Refused(err, errGone)
+		return transfer.Refused(err, errGone), 0
 	}
 	defer answer.Close()
 	in := bufio.NewReaderSize(answer, 64<<10)
 	target, err := binary.ReadUvarint(in)
 	reader := &logReader{node: n, peer: peer, birth: p.Ancient, begin: p.Pending, pending: p.Pending}
+	began := time.Now()
 	for more := true; more && err == nil; {
 		var events []*event.Event
 		if events, more, err = transfer.ReadEvents(in, n.domain); err == nil {
 			err = reader.deliver(ctx, events)
 		}
+		if reader.pending == p.Pending && (err == nil || ctx.Err() != nil) {
+			repeated = time.Since(began)
+		}
 	}
-	return err != nil && target > p.Pending && reader.pending == p.Pending
+	return err != nil && target > p.Pending && reader.pending == p.Pending, repeated
 }

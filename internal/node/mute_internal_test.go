@@ -59,3 +59,12 @@ func TestMute(t *testing.T) {
 		t.Error("peers are not told afterwards")
 	}
 }
+
+// A new member fetches its first checkpoint while its driver observes.
+func TestMuteWhileFetchingWithoutBeingLost(t *testing.T) {
+	l := newLoop(newTestNode(t, 4, nil), &said{})
+	l.node.fetcher.fetching.Store(true)
+	if !l.mute() {
+		t.Error("peers go on pushing events that the node drops")
+	}
+}
