@@ -25,7 +25,8 @@ const (
 	// leastPeriod takes the place of shorter round trips: a thin link needs that long to show a queue.
 	leastPeriod = 75 * time.Millisecond
 	// mostGrowth limits the factor by which the window grows in one period. Once a queue shows,
-	// lateGrowth does, since the queue is longer by then than the last round trip says.
+	// lateGrowth does, since the queue is longer by then than the last round trip says. It also does
+	// for bulkIdle after too long a queue, or each empty moment would cause an overshoot.
 	mostGrowth, lateGrowth = 4.0, 1.25
 	// bulkIdle is after how long a pause the window is outdated.
 	bulkIdle = 5 * time.Second
@@ -44,6 +45,7 @@ type bulkWindow struct {
 	sent     int           // bytes in the current period
 	next     time.Time     // when the next chunk may be sent
 	lastRoom time.Time     // when the window was last above leastWindow
+	lastFull time.Time     // when the delay was last more than allowed
 	foreign  time.Duration // the delay that answers do not cause
 }
 
@@ -80,7 +82,7 @@ func (w *bulkWindow) resize(now time.Time, s quic.ConnectionStats, period time.D
 
 	rtt := cautiousRTT(s)
 	growth := mostGrowth
-	if rtt > s.MinRTT+w.foreign+bulkQueue/4 {
+	if rtt > s.MinRTT+w.foreign+bulkQueue/4 || now.Sub(w.lastFull) < bulkIdle {
 		growth = lateGrowth
 	}
 
@@ -90,6 +92,7 @@ func (w *bulkWindow) resize(now time.Time, s quic.ConnectionStats, period time.D
 		w.window = max(w.window, min(w.window, used)*min(growth, factor))
 	} else { // the next period will show the same queue again, so go half the way
 		w.window = max(leastWindow, min(w.window, 2*used)*math.Sqrt(factor))
+		w.lastFull = now
 	}
 	if w.window > leastWindow {
 		w.lastRoom = now

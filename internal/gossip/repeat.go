@@ -21,8 +21,10 @@ const (
 	// A round trip shows a queue if it exceeds the shortest by queueDelay, plus the shortest itself up
 	// to another queueDelay, since long paths vary more.
 	queueDelay = 40 * time.Millisecond
-	// fullFor is how long a link counts as full after a sign of congestion.
-	fullFor = 5 * time.Second
+	// After a sign of congestion, a link does not repeat for fullPackets packets, which is seconds on
+	// a thin link and a moment on a fast one. To the other links it counts as full for fullFor.
+	fullPackets = 200
+	fullFor     = time.Second
 )
 
 // watchLosses has a link's datagrams repeated when that helps, until stop is called.
@@ -67,8 +69,7 @@ type repeater struct {
 	bytesLost      uint64 // at the last update; QUIC's count of lost packets would include ECN's marks of congestion
 	bytesSent      uint64 // at the last loss that was counted
 
-	began     time.Time // when repeating began
-	fullUntil time.Time // repeating must not begin earlier
+	began time.Time // when repeating began
 }
 
 // update takes the connection's current statistics.
@@ -90,7 +91,7 @@ func (r *repeater) update(now time.Time, s quic.ConnectionStats) {
 	queueing := s.SmoothedRTT > longest || lost && s.LatestRTT > longest
 	useless := r.on && lossy && sampled/r.losses < 2*r.packetsPerLoss
 	if queueing || useless {
-		r.fullUntil = now.Add(fullFor)
+		r.untilPacket = max(r.untilPacket, sent+fullPackets)
 		r.all.add(now, r)
 	}
 
@@ -104,7 +105,7 @@ func (r *repeater) update(now time.Time, s quic.ConnectionStats) {
 	case r.on && r.losses >= 2*sampleLosses: // a new sample, or a good past would hide new congestion
 	case r.on || sampled <= samplePackets && !lossy: // the sample goes on
 		return
-	case sampled <= samplePackets && sent >= r.untilPacket && now.After(r.fullUntil) && !r.all.several(now):
+	case sampled <= samplePackets && sent >= r.untilPacket && !r.all.several(now):
 		r.on = true
 		r.began = now
 		r.untilPacket = sent + repeatPackets

@@ -132,3 +132,31 @@ func TestCopiesDoNotAddToCongestion(t *testing.T) {
 		}
 	}
 }
+
+// Chance makes copies look useless now and then. That must not stop them on all links for long.
+func TestRadioLinksKeepTheirCopies(t *testing.T) {
+	const packets, links = 300_000, 3
+	random, all := rand.New(rand.NewPCG(1, 2)), &fullLinks{}
+	var repeaters [links]repeater
+	var stats [links]quic.ConnectionStats
+
+	copies := 0
+	for i := range links * packets {
+		r, s := &repeaters[i%links], &stats[i%links]
+		r.all = all
+		loss := 0.01
+		if r.on {
+			loss *= loss
+			copies++
+		}
+
+		s.PacketsSent++
+		if random.Float64() < loss {
+			s.BytesLost++
+		}
+		r.update(timeOfPacket(*s, time.Millisecond), *s)
+	}
+	if copies < links*packets*9/10 {
+		t.Errorf("%d of %d packets are repeated", copies, links*packets)
+	}
+}
