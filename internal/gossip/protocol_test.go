@@ -19,7 +19,7 @@ import (
 func TestNewProgramsSpeakTheNewProtocol(t *testing.T) {
 	nodes := pair(t, asIs)
 	for _, n := range nodes {
-		if got := n.Peers()[0].Protocol; got != 4 {
+		if got := n.Peers()[0].Protocol; got != 5 {
 			t.Errorf("%d speaks protocol %d", n.cfg.Self, got)
 		}
 		n.Raise()
@@ -31,8 +31,11 @@ func TestNewProgramsSpeakTheNewProtocol(t *testing.T) {
 	}
 }
 
-func TestOnlyNewProgramsGetOutlines(t *testing.T) {
-	for protocol, outlines := range map[string]bool{protocol2: false, protocol3: false, protocol4: true} {
+func TestOlderProgramsGetOnlyWhatTheyKnow(t *testing.T) {
+	newest := event.Message{Outlines: true, Limit: 1, Reply: true, Capacity: 2, NoPush: true}
+	for protocol, known := range map[string]event.Message{
+		protocol2: {}, protocol3: {}, protocol4: {Outlines: true}, protocol5: newest,
+	} {
 		n, members := besieged(t, setup{})
 		conn, err := intrudeAs(t, members[0].addr, members[1].key, protocol)
 		if err != nil {
@@ -41,12 +44,14 @@ func TestOnlyNewProgramsGetOutlines(t *testing.T) {
 		stream := say(t, conn, greeting(n, func(*hello) {}))
 		n.awaitConnected(t, 1)
 		events := []*event.Event{newEvent(t, n.cfg.Book, 10)}
-		n.Send(1, &event.Message{Events: events, Outlines: true})
+		sent := newest
+		sent.Events, known.Events = events, events
+		n.Send(1, &sent)
 		if _, err := readHello(stream); err != nil {
 			t.Fatal(err)
 		}
 		got, err := readFrame(stream, event.MaxMessage)
-		if want := (&event.Message{Events: events, Outlines: outlines}).Append(nil); err != nil || !bytes.Equal(got, want) {
+		if want := known.Append(nil); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("%s: got %x, %v; want %x", protocol, got, err, want)
 		}
 	}

@@ -22,7 +22,7 @@ func (s *said) take() []*event.Message {
 	return messages
 }
 
-// TestMute: while a log is being read, the node sends nothing. Afterwards it tells its peers that it only observes.
+// TestMute: while a log is being read, the node only asks its peers not to push. Afterwards it tells its peers that it only observes.
 func TestMute(t *testing.T) {
 	n := newTestNode(t, 4, nil)
 	out := &said{}
@@ -45,15 +45,21 @@ func TestMute(t *testing.T) {
 		l.driver.Tick(now)
 		l.handleReady()
 	}
-	if sent := out.take(); len(sent) > 0 {
-		t.Errorf("%d messages are sent while a log is read", len(sent))
+	sent := out.take()
+	if len(sent) == 0 {
+		t.Error("peers are not told to stop pushing")
+	}
+	for _, m := range sent {
+		if !m.NoPush || len(m.Want)+len(m.Events) > 0 {
+			t.Errorf("%+v is sent while a log is read", m)
+		}
 	}
 	n.fetcher.unmute()
 	l.readInputs()
 	l.handleReady()
 	boot := false
 	for _, m := range out.take() {
-		boot = boot || m.Boot
+		boot = boot || m.Boot && !m.NoPush
 	}
 	if !boot {
 		t.Error("peers are not told afterwards")

@@ -8,7 +8,7 @@ import (
 	"github.com/foxmq/foxmq/internal/gossip"
 )
 
-var _ delayer = (*gossip.View)(nil) // otherwise round robin is never used
+var _ measurer = (*gossip.View)(nil) // otherwise round robin is never used
 
 func TestRoundRobinGoesByDelayAndCost(t *testing.T) {
 	const micro = time.Microsecond

@@ -84,6 +84,13 @@ func (w *World) newHost(index int) *host {
 	return h
 }
 
+// link describes the connection to a peer. In every other run, the last member acts as an older program.
+func (h *host) link(peer int) driver.Link {
+	last := h.w.sc.Members - 1
+	older := h.w.sc.Seed%2 == 1 && (h.index == last || peer == last)
+	return driver.Link{Replies: !older}
+}
+
 func (h *host) config() driver.Config {
 	w := h.w
 	coin := func() byte { return byte(w.rng.Uint32()) }
@@ -94,6 +101,7 @@ func (h *host) config() driver.Config {
 		Source:  h.source,
 		Durable: w.sc.Found,
 		Coin:    coin,
+		Link:    h.link,
 		Sign:    func(e *event.Event) error { e.Signature[1] = coin(); return nil },
 		Engine: consensus.Config{
 			Mutation: w.sc.Mutation, Observer: observer{h}, SnapshotEvery: w.sc.SnapshotEvery,

@@ -50,9 +50,14 @@ func (d *Driver) eventsToAnswer(peer int, m *event.Message) (list []*vertex) {
 	if slices.ContainsFunc(wanted, func(v *vertex) bool { return v.known.has(peer) }) {
 		d.window.resetKnown(peer, m.Tips)
 	}
+	// Events that went stale on their way are not known to the peer, but are of no use to it any more.
+	keepsUp := slices.ContainsFunc(m.Tips, func(t event.Tip) bool {
+		v := d.window.byID[t.ID]
+		return v != nil && v.event.BirthRound+behindRounds >= d.engine.Pending()
+	})
 	d.walk(wanted, func(v *vertex) bool {
 		explicit := v.wanted == d.visit
-		if !explicit && v.known.has(peer) {
+		if !explicit && (v.known.has(peer) || keepsUp && v.ancient) {
 			return false
 		}
 		if explicit || !d.wasSent(v, peer) {

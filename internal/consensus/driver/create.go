@@ -34,11 +34,7 @@ type creator struct {
 	minAverage    int64           // minimum average interval between own events of any kind, in ns
 	interval      int64           // interval before an own event that is not urgent, in ns; see Policy.MinInterval
 	pace          int64           // lower bound on interval, set by SetPace
-	pause         int64           // average ns between own events that a late peer needs
-	paused        int64           // see chargePause
-	pausedAt      int64
-	pausedFrom    uint64
-	err           error // why the last own event could not be created, nil if it was
+	err           error           // why the last own event could not be created, nil if it was
 }
 
 // plan describes an own event to be created.
@@ -234,7 +230,8 @@ func (d *Driver) makeEvent(p plan) bool {
 		c.echoRound = max(c.echoRound, p.preview.Round)
 	}
 	c.unseen, c.unseenMatters = members{}, false
-	d.chargePause()
+	d.setPause()
+	d.pacing.charge(d.window.added, d.time)
 	d.launch(e)
 	c.own, c.ownEvent = d.insert(e), e
 	c.own.mine = true

@@ -104,8 +104,7 @@ type Policy struct {
 	// it is 0.45 times the measured one-way delay; Driver.spacing then adapts it to what the event carries. Defaults 500 µs and 40 ms.
 	MinInterval, MaxInterval int64
 	// Own events are on average at least a twelfth of the slowest connected peer's delay apart, so that this peer can keep up.
-	// MaxAverageInterval is the upper limit of that interval, and of the pause for a late peer
-	// (pause.go), in ns; default 40 ms.
+	// MaxAverageInterval is the upper limit of that interval, in ns; default 40 ms.
 	MaxAverageInterval int64
 	// MaxPayload is the highest limit passed to Source.Fill, in bytes; default 1 MiB.
 	MaxPayload int
@@ -258,7 +257,7 @@ type Driver struct {
 
 	uplink   uplink
 	downlink downlink
-	payload  meter // of all inserted events
+	pacing   pacing
 
 	creator    creator
 	roundRobin roundRobin
@@ -306,11 +305,8 @@ func newDriver(cfg Config, engine *consensus.Engine) *Driver {
 // setTime updates the driver's time. Every method that gets a time calls it first.
 func (d *Driver) setTime(now int64) {
 	passed := max(0, now-d.wall)
-	if d.uplink.full() {
-		d.uplink.fullFor += passed
-	}
-
 	d.time += passed
+	d.uplink.advance(d.time, passed)
 	d.wall = now
 	if d.window.unorderedEvents == 0 {
 		d.idleAt = d.time

@@ -220,7 +220,7 @@ func (d *Driver) echo(peer int, own uint64) {
 	if peer != d.self {
 		d.peers[peer].echo = max(d.peers[peer].echo, own)
 		d.measure(peer, own)
-		d.confirm(peer, d.peers[peer].echo)
+		d.confirm(peer, own)
 	}
 }
 

@@ -297,6 +297,7 @@ func (d *Driver) decided(r consensus.Round) {
 	for _, e := range r.Stale {
 		if e.Creator == d.self && e.Transactions() > 0 && d.boot.active && e.Seq >= d.creator.first {
 			d.ready.Stale = append(d.ready.Stale, e)
+			d.uplink.wentStale(d.time)
 		}
 	}
 }

@@ -31,16 +31,18 @@ const (
 
 // meter measures how fast a total of bytes grows.
 type meter struct {
-	total uint64
-	since int64 // when the current span began, in the driver's own time
-	bytes int64 // in the current span
-	rate  int64 // bytes per second in the last complete span
+	total   uint64
+	since   int64 // when the current span began, in the driver's own time
+	bytes   int64 // in the current span
+	rate    int64 // bytes per second in the last complete span
+	earlier int64 // and in the one before
 }
 
 func (m *meter) update(total uint64, now, span int64) {
 	m.bytes += int64(total - min(m.total, total)) // a new connection counts from 0 again
 	m.total = total
 	if now >= m.since+span {
+		m.earlier = m.rate
 		m.rate = perSecond(m.bytes, now-m.since)
 		m.since, m.bytes = now, 0
 	}
@@ -50,6 +52,9 @@ func (m *meter) update(total uint64, now, span int64) {
 func (m *meter) recent(now int64) int64 {
 	return max(m.rate, perSecond(m.bytes, max(now-m.since, rateSpan/8)))
 }
+
+// sustained returns the lower rate of the last two spans, so that one burst does not count.
+func (m *meter) sustained() int64 { return min(m.rate, m.earlier) }
 
 func perSecond(bytes, ns int64) int64 { return scale(bytes, 1e9, ns) }
 
@@ -81,6 +86,9 @@ func (d *Driver) readLinks() {
 			continue
 		}
 		p.link = d.cfg.Link(i)
+		if p.link.Reading > flightQueue && p.link.Received > p.received.total { // its confirmations wait behind that
+			d.measureLateness(i, p.late.has)
+		}
 		p.received.update(p.link.Received, d.time, rateSpan)
 		l.rate += p.received.rate
 		queues = append(queues, p.link.Queue)

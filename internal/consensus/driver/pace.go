@@ -80,7 +80,7 @@ func (d *Driver) earliestCreation() int64 {
 	if c.undecided > maxUndecided {
 		at = max(at, c.last+min((c.last-max(d.decidedAt, d.idleAt))/16, maxSlowInterval))
 	}
-	return max(at, d.pauseEnd(), d.blockedTill())
+	return max(at, d.pacing.end(d.window.added), d.blockedTill())
 }
 
 const (

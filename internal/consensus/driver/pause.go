@@ -4,20 +4,24 @@ import "github.com/foxmq/foxmq/internal/consensus/event"
 
 // Members make rounds as fast as a quorum can, although any load could be ordered with fewer and larger
 // events. A peer with a thin link or a slow processor would drown in these rounds. So this node pauses
-// between its events while a peer is late, by at most Policy.MaxAverageInterval. A peer that says
+// between its events while a peer is late, by at most maxPause. A peer that says
 // nothing causes no pause.
 const (
+	// maxPause is the longest pause, in ns. The events of three peers then take a third of 256 kbit/s.
+	maxPause = 80e6
 	// usualLateness is by how many ns any peer may be late, because a process waits for a processor.
 	usualLateness = 20e6
 	// queuedEvents is how many own events may queue up for a late peer.
 	queuedEvents = 6
 	// latenessSpan is over about how many ns lateness is averaged.
 	latenessSpan = 300e6
+	// weakKept is for how many ns a peer that has been late counts as weak.
+	weakKept = 10e9
 	// farLateness is the lateness, in ns, from which a peer counts as catching up.
 	farLateness = 2e9
 	// overheadShare: events without their payload may take 1/overheadShare of the capacity that the
 	// payload leaves to a peer that catches up.
-	overheadShare = 4
+	overheadShare = 8
 	// pauseKept is for how many ns a measurement of lateness is valid. It is longer than Policy.IdleTips.
 	pauseKept = 3e9
 	// unpausedEvents may be made without a pause after a quiet time. They suffice to order a message.
@@ -26,24 +30,54 @@ const (
 	// it needs no pause.
 	worthwhilePayload = 32 << 10
 	// payloadSpan is over how many ns the rate of payload is measured.
-	payloadSpan = 4e9
+	payloadSpan = 2e9
 )
 
-// lateness describes how well a peer keeps up with own events.
+// lateness describes how well a peer keeps up with own events. Times are in the driver's own time.
 type lateness struct {
-	average  int64  // ns beyond the round trip
-	far      bool   // the peer is catching up
-	at       int64  // when this was last measured, in the driver's own time
+	last     int64  // ns beyond the round trip at the last measurement; farLateness if the peer catches up
+	at       int64  // when that was
+	average  int64  // of the measurements until then
+	since    int64  // since when the peer has been later than usual; 0: it is not
+	weakTill int64  // until when the peer counts as weak, because it has stayed late
+	has      uint64 // the last own event that the peer had then
 	missed   uint64 // own events up to this one were made before the peer connected
 	capacity int64  // bytes per second that the peer says it can receive
 }
 
+// pacing is the state of the pause.
+//
+// Each own event adds a debt of worthwhilePayload bytes. That much payload of any member pays for it, and
+// so does one interval. An event may be made while less than unpausedEvents are unpaid.
+type pacing struct {
+	interval int64  // ns that the latest peer needs between own events
+	debt     int64  // after the last own event
+	added    uint64 // window.added at that event
+	at       int64  // when it was made
+	payload  meter  // of all inserted events
+}
+
+// averageAt returns the average lateness. Each measurement counts until the next, so a peer that was
+// frozen and then catches up at once causes no pause.
+func (l *lateness) averageAt(now int64) int64 {
+	if l.last == farLateness {
+		return l.average
+	}
+	return l.average + (l.last-l.average)*min(now-l.at, latenessSpan)/latenessSpan
+}
+
+// stays reports whether the peer is late, and has not caught up at once.
+func (l *lateness) stays(now int64) bool { return l.since > 0 && now >= l.since+usualLateness }
+
+// far reports whether the peer is catching up.
+func (l *lateness) far(now int64) bool { return l.last == farLateness && l.stays(now) }
+
 // current returns by how many ns the peer is late, at most farLateness.
-func (l *lateness) current() int64 {
-	if l.far {
+func (l *lateness) current(now int64) int64 {
+	if l.far(now) {
 		return farLateness
 	}
-	return l.average
+	return l.averageAt(now)
 }
 
 // confirm records that a peer has the own events up to this sequence number, and no later one.
@@ -68,72 +102,89 @@ func (d *Driver) confirmTips(peer int, m *event.Message) {
 	d.confirm(peer, own)
 }
 
-// measureLateness measures the age of the first own event that the peer lacks.
-func (d *Driver) measureLateness(peer int, own uint64) {
+// lateBy returns how long ago the first own event that a peer lacks should have been confirmed, in ns.
+func (d *Driver) lateBy(peer int) int64 {
 	l, c := &d.peers[peer].late, &d.creator
-	late := int64(0)
 	switch {
-	case own >= c.seq:
-	case own < l.missed, own+1 < c.first, c.seq-own > madeKept:
-		late = farLateness
-	default:
-		late = max(0, d.time-c.made[(own+1)%madeKept]-d.roundTrip(peer))
+	case l.has >= c.seq:
+		return 0
+	case l.has < l.missed, l.has+1 < c.first, c.seq-l.has > madeKept:
+		return farLateness
 	}
+	return max(0, d.time-c.made[(l.has+1)%madeKept]-d.roundTrip(peer))
+}
 
-	// Measurements are weighted by time, since most arrive at the moments when the peer keeps up.
-	l.far = late >= farLateness
-	if !l.far {
-		l.average += (late - l.average) * min(d.time-l.at, latenessSpan) / latenessSpan
+func (d *Driver) measureLateness(peer int, own uint64) {
+	l := &d.peers[peer].late
+	if l.stays(d.time) && !l.far(d.time) {
+		l.weakTill = d.time + weakKept
 	}
-	l.at = d.time
+	l.average = l.averageAt(d.time)
+
+	l.has = max(l.has, own) // an event that another member passes on may overtake the peer's tips
+	l.last, l.at = min(d.lateBy(peer), farLateness), d.time
+	l.since = since(l.since, l.last > usualLateness, d.time)
 	d.setPause()
 }
 
 // setPause sets the pause to the longest that a peer needs.
 func (d *Driver) setPause() {
-	d.payload.update(d.window.added, d.time, payloadSpan)
+	d.pacing.payload.update(d.window.added, d.time, payloadSpan)
 
 	longest := int64(0)
 	for p := range d.peers {
 		longest = max(longest, d.pauseFor(p))
 	}
-	d.creator.pause = longest
+	d.pacing.interval = min(longest, maxPause)
 }
 
 // pauseFor returns how many ns a peer needs between own events.
 func (d *Driver) pauseFor(peer int) int64 {
 	l := &d.peers[peer].late
-	if !d.peers[peer].connected || d.time >= l.at+pauseKept {
+	switch {
+	case !d.peers[peer].connected || d.time >= l.at+pauseKept:
 		return 0
-	}
-	if !l.far {
-		return min(max(0, l.average-usualLateness)/queuedEvents, d.policy.MaxAverageInterval)
+	case l.far(d.time):
+		return d.catchUpPause(l.capacity)
 	}
 
-	spare := l.capacity - d.payload.rate
-	if spare <= 0 { // no pause would let it catch up
+	// A weak peer that falls behind says nothing until its next tips. By then, rounds without a pause
+	// could have filled its link for many seconds.
+	late := l.averageAt(d.time)
+	weak := d.time < l.weakTill || l.stays(d.time)
+	if weak && d.time < l.at+2*d.policy.BusyTips && d.creator.seq > l.has+2*queuedEvents {
+		late = max(late, d.lateBy(peer))
+	}
+
+	// Long pauses delay all clients, so the upper half is only for a peer whose events are about to go stale.
+	late = max(0, late-usualLateness)
+	return max(min(late/queuedEvents, maxPause/2), late/(2*queuedEvents))
+}
+
+// catchUpPause returns the pause for a peer that catches up, and can receive so many bytes per second.
+func (d *Driver) catchUpPause(capacity int64) int64 {
+	spare := capacity - d.pacing.payload.sustained()
+	if spare <= 0 { // no pause would help
 		return 0
 	}
+
 	overhead := int64((len(d.peers) - 1) * (eventOverhead + parentSize*len(d.peers)))
-	return min(overheadShare*overhead*1e9/spare, d.policy.MaxAverageInterval)
+	return overheadShare * overhead * 1e9 / spare
 }
 
-// pauseEnd returns when the pause allows the next own event, in the driver's own time.
-func (d *Driver) pauseEnd() int64 {
-	c := &d.creator
-	owed := c.paused - (unpausedEvents-1)*worthwhilePayload - int64(d.window.added-c.pausedFrom)
-	return c.pausedAt + c.pause*min(max(0, owed), worthwhilePayload)/worthwhilePayload
+// end returns when the next own event may be made. The argument is window.added.
+func (p *pacing) end(added uint64) int64 {
+	owed := p.debt - int64(added-p.added) - (unpausedEvents-1)*worthwhilePayload
+	return p.at + p.interval*min(max(0, owed), worthwhilePayload)/worthwhilePayload
 }
 
-// chargePause counts a new own event. The debt is kept in bytes: each event costs worthwhilePayload,
-// which is paid by that much payload of any member, or by one pause.
-func (d *Driver) chargePause() {
-	c := &d.creator
-	paid := c.paused
-	if waited := d.time - c.pausedAt; waited < unpausedEvents*c.pause {
-		paid = waited*worthwhilePayload/c.pause + int64(d.window.added-c.pausedFrom)
+// charge counts a new own event.
+func (p *pacing) charge(added uint64, now int64) {
+	paid := p.debt
+	if waited := now - p.at; waited < unpausedEvents*p.interval {
+		paid = waited*worthwhilePayload/p.interval + int64(added-p.added)
 	}
 
-	c.paused = max(0, c.paused-paid) + worthwhilePayload
-	c.pausedAt, c.pausedFrom = d.time, d.window.added
+	p.debt = min(max(0, p.debt-paid)+worthwhilePayload, unpausedEvents*worthwhilePayload)
+	p.at, p.added = now, added
 }

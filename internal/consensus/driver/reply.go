@@ -63,10 +63,12 @@ func (d *Driver) closeRequest(peer int) {
 	}
 }
 
-// mayAsk reports whether a request can be sent to the peer now.
-func (d *Driver) mayAsk(peer int) bool {
+// mayAsk reports whether a request for an event can be sent to the peer now. A reply of the event's
+// creator would arrive after its push.
+func (d *Driver) mayAsk(peer int, w *want) bool {
 	p := &d.peers[peer]
-	return p.connected && d.time >= p.nextRequest
+	pushes := p.link.Replies && peer == w.Creator && d.awaitsPush(w)
+	return p.connected && d.time >= p.nextRequest && !pushes
 }
 
 // recordAnswered allows requests to the peer again if its message answers one. It reports whether the

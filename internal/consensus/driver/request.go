@@ -181,7 +181,7 @@ func (d *Driver) sendRequests() {
 		}
 	}
 	if late {
-		d.wants.due = min(d.wants.due, d.nextRequestTime())
+		d.wants.due = min(d.wants.due, d.nextRequestTime(), d.time+maxSilence)
 	}
 }
 
@@ -232,7 +232,7 @@ func (d *Driver) assignRequest(w *want, due [][]event.ID, askable int) bool {
 		to := w.next
 		w.next++
 		room := len(due[to]) < event.MaxMessageIDs && (len(due[to]) > 0 || askable > 0)
-		if d.mayAsk(to) && room && (to != w.last || d.connectedPeers() == 1) {
+		if d.mayAsk(to, w) && room && (to != w.last || d.connectedPeers() == 1) {
 			due[to] = append(due[to], w.ID)
 			w.last = to
 			w.due = d.time + d.requestTimeout(to, w.asked)

@@ -29,7 +29,7 @@ func (d *Driver) nextCreator() (lowest *vertex) {
 		t.span == d.engine.Pending()/spanRounds && t.misses >= maxMisses {
 		return nil
 	}
-	if d.creator.pause > 0 || d.blockedTill() > d.creator.last {
+	if d.pacing.interval > 0 || d.blockedTill() > d.creator.last {
 		return nil
 	}
 	present := 0

@@ -84,7 +84,7 @@ func (d *Driver) Status() Status {
 		Absent:     d.absent(),
 		Reached:    d.reached(),
 		WindowFull: d.uplink.fullFor,
-		Pause:      d.creator.pause,
+		Pause:      d.pacing.interval,
 	}
 	for i := range d.peers {
 		if p := &d.peers[i]; i != d.self {
@@ -97,7 +97,7 @@ func (d *Driver) Status() Status {
 				Handed:    p.handed,
 				Again:     p.repeated,
 				Payload:   d.window.payload[i],
-				Late:      p.late.current(),
+				Late:      p.late.current(d.time),
 			}
 		}
 	}

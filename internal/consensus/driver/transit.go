@@ -32,7 +32,7 @@ func transit(e *event.Event) int64 {
 
 // noteTransit delays requests for a while if a heavy event has arrived directly from its creator.
 func (d *Driver) noteTransit(a arrival) {
-	if a.from == a.event.Creator && transit(a.event) > 0 {
+	if a.from == a.event.Creator && transit(a.event) > 0 && !d.congested(a.from) {
 		d.wants.heavyTill = d.time + heavyGap
 	}
 }
@@ -87,14 +87,21 @@ func (d *Driver) transitEnd(expected int64, reading bool) int64 {
 	return end
 }
 
-// reading reports whether a message of any peer is arriving.
+// reading reports whether a message is arriving that may be slow because of this node's link.
 func (d *Driver) reading() bool {
 	for p := range d.peers {
-		if d.peers[p].link.Reading > 0 {
+		if d.peers[p].link.Reading > 0 && !d.congested(p) {
 			return true
 		}
 	}
 	return false
+}
+
+// congested reports whether data queues up at a peer's end of the connection, and not at this one. Its
+// events then reach the members at very different times. A member that waited for its own copy would
+// hold up the others, whose links have room for a second one.
+func (d *Driver) congested(peer int) bool {
+	return d.peers[peer].link.Queue > 4*d.downlink.queue+lateMargin
 }
 
 // awaitsReply reports whether all requests must wait for the reply to the last one. A node that lacks

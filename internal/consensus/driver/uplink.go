@@ -11,8 +11,8 @@ import (
 // the bytes of own events in flight (made, but not confirmed by a quorum) are limited to what the
 // network was last seen to carry in a short time. Further transactions wait in the Source.
 const (
-	// Bounds on the limit, in bytes. At 256 kbit/s, three copies of leastInFlight take 0.3 s.
-	leastInFlight = 3 << 10
+	// Bounds on the limit, in bytes. At 256 kbit/s, three copies of leastInFlight take 0.14 s.
+	leastInFlight = 1500
 	firstInFlight = 12 << 10
 	mostInFlight  = 256 << 20
 	// flightQueue is by how many ns payload may prolong a flight, beyond half the time of a small one.
@@ -20,10 +20,12 @@ const (
 	// flightGrowth bounds the limit as a multiple of what has been in flight, since a link may carry a
 	// short burst faster than a long one.
 	flightGrowth = 8
-	// flightKept is for how many ns a limit above firstInFlight stays valid without being measured again.
+	// flightKept is for how many ns the limit stays valid without being measured again.
 	flightKept = 10e9
 	// eventsInFlight is into how many events the limit is divided, so that the link does not run empty.
 	eventsInFlight = 3
+	// leastPayload is the lowest limit on the payload of one event, in bytes.
+	leastPayload = 1 << 10
 	// maxFlights bounds the flights that are remembered.
 	maxFlights = 4096
 	// maxBlockedInterval bounds the interval, in ns, between own events that queue up behind overdue ones.
@@ -57,24 +59,52 @@ func (u *uplink) allowed() int64 { return u.small + u.small/2 + flightQueue }
 //
 // If flights are slow for another reason than their size, such as a slow disk, the limit falls until
 // small flights are measured. These are slow too, which allows more time, and the limit rises again.
-func (u *uplink) land(f flight, now int64) {
+// Time in the network's queue does not count for that, or a queue would justify a longer one.
+func (u *uplink) land(f flight, now, queue int64) {
 	took := now - f.at
-	switch small := min(took, 2*maxDelay); {
+	switch small := min(max(1, took-queue), 2*maxDelay); {
 	case u.small == 0:
 		u.small = small
 	case f.queued <= leastInFlight, small < u.small:
 		u.small += (small - u.small) / 4
+	case queue > usualLateness:
+		u.small -= u.small / 32
 	}
 
-	queued := int64(f.queued)
-	fits := int(min(scale(queued, u.allowed(), took), flightGrowth*queued, mostInFlight))
-	switch {
-	case took > u.allowed():
-		u.limit, u.limitAt = max(leastInFlight, min(u.limit, fits)), now
-	case fits >= u.limit/2:
-		u.limit, u.limitAt = max(u.limit, fits), now
+	u.shrinkFor(f, now)
+	fits := min(u.fits(f, now), flightGrowth*int64(f.queued), mostInFlight)
+	if took <= u.allowed() && int(fits) >= u.limit/2 {
+		u.limit, u.limitAt = max(u.limit, int(fits)), now
 	}
 }
+
+// fits returns how many bytes pass in the allowed time, if the flight ends now.
+func (u *uplink) fits(f flight, now int64) int64 {
+	return scale(int64(f.queued), u.allowed(), now-f.at)
+}
+
+// shrinkFor lowers the limit if a flight is overdue.
+func (u *uplink) shrinkFor(f flight, now int64) {
+	if now > f.at+u.allowed() {
+		u.limit, u.limitAt = max(leastInFlight, min(u.limit, int(u.fits(f, now)))), now
+	}
+}
+
+// advance lets time pass. The limit falls without waiting for the end of an overdue flight.
+func (u *uplink) advance(now, passed int64) {
+	if u.full() {
+		u.fullFor += passed
+	}
+	if now >= u.limitAt+flightKept {
+		u.limit = firstInFlight
+	}
+	if u.flights.Len() > 0 && u.small > 0 {
+		u.shrinkFor(*u.flights.First(), now)
+	}
+}
+
+// wentStale keeps the transactions of a stale event from being sent again behind their old copies.
+func (u *uplink) wentStale(now int64) { u.limit, u.limitAt = leastInFlight, now }
 
 // hasPayload reports whether transactions wait, and may go into an event now.
 func (d *Driver) hasPayload() bool { return !d.uplink.full() && d.cfg.Source.Waiting() }
@@ -93,12 +123,7 @@ func (d *Driver) payloadLimit() int {
 	if d.quorum == 1 {
 		return d.policy.MaxPayload
 	}
-
-	u := &d.uplink
-	if d.time >= u.limitAt+flightKept {
-		u.limit = min(u.limit, firstInFlight)
-	}
-	return min(u.limit/eventsInFlight, d.policy.MaxPayload)
+	return min(max(d.uplink.limit/eventsInFlight, leastPayload), d.policy.MaxPayload)
 }
 
 // launch records a new own event.
@@ -126,7 +151,7 @@ func (d *Driver) confirmFlights(from int, own uint64) {
 		f := *u.flights.First()
 		u.flights.Pop()
 		u.bytes -= f.bytes
-		u.land(f, d.time)
+		u.land(f, d.time, d.downlink.queue)
 	}
 }
 
