@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -11,6 +12,9 @@ import (
 
 // catchUpWindow is the time over which the speed of catching up is measured.
 const catchUpWindow = 10 * time.Second
+
+// turnedAfter is how long a gap must stay below its peak to count as shrinking, and not as varying.
+const turnedAfter = 3 * time.Second
 
 // catchUp estimates when a node will have caught up, from how fast its gap shrinks.
 type catchUp struct {
@@ -35,12 +39,21 @@ func (c *catchUp) update(s *node.Status, now time.Time) *inspect.CatchUp {
 		c.gaps = slices.Delete(c.gaps, 0, 1)
 	}
 
+	if c.by == node.ByGossip && len(c.gaps) == 1 { // any node is behind for a moment
+		return nil
+	}
+
 	progress := &inspect.CatchUp{By: c.by, Percent: s.Catchup}
 	if c.by == node.ByGossip {
-		progress.Percent = int(100 - 100*float64(max(left, 1))/float64(c.largest))
+		progress.Percent = int(100 - 100*float64(left)/float64(c.largest))
 	}
 
 	first := c.gaps[0]
+	peak := slices.MaxFunc(c.gaps, func(a, b sample) int { return cmp.Compare(a.value, b.value) })
+	if left < peak.value && now.Sub(peak.at) >= turnedAfter {
+		first = peak
+	}
+
 	span := now.Sub(first.at)
 	if left < first.value {
 		progress.Seconds = new(math.Ceil(span.Seconds() * float64(left) / float64(first.value-left)))

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -78,7 +79,7 @@ func TestCatchUpEstimatesEachStep(t *testing.T) {
 		left   uint64
 		want   string
 	}{
-		{0, node.ByGossip, 100, "catching up by gossip, 0 % done"},
+		{0, node.ByGossip, 100, "<nil>"},
 		{10, node.ByGossip, 200, "catching up by gossip, 0 % done, but the gap does not shrink"},
 		{20, node.ByGossip, 150, "catching up by gossip, 25 % done, about 30s left"},
 		{21, node.ByCheckpoint, 91, "catching up by checkpoint, 7 % done"},
@@ -86,7 +87,7 @@ func TestCatchUpEstimatesEachStep(t *testing.T) {
 		{23, node.ByLog, 5, "catching up by log, 7 % done"},
 	} {
 		s := &node.Status{Catchup: 7, Gap: node.Gap{By: step.by, Left: step.left}}
-		if got := c.update(s, time.Unix(step.second, 0)).String(); got != step.want {
+		if got := fmt.Sprint(c.update(s, time.Unix(step.second, 0))); got != step.want {
 			t.Errorf("got %q, want %q", got, step.want)
 		}
 	}

@@ -66,7 +66,7 @@ func (s symptoms) lacksProcessor(p *inspect.Processor) bool {
 	usesRation := p.Used >= (1-p.Stopped)/3
 	wanted := p.Used + p.Queued
 	switch {
-	case p.Stopped >= 0.5 && usesRation: // that alone delays each message
+	case p.Stopped >= 0.7 && p.Used >= 0.02: // that alone delays each message
 		return true
 	case !s.behind && !s.windowFull && !s.slow:
 		return false
@@ -88,6 +88,8 @@ func (w readings) slowLink(s symptoms, total inspect.Traffic) string {
 	switch {
 	case s.behind && total.In > total.Out:
 		return fmt.Sprintf("the node receives %v and sends %v, and stays behind the others", total.In, total.Out)
+	case s.slow && queues && !s.windowFull && total.In > total.Out:
+		return fmt.Sprintf("the node receives %v and sends %v, and its publishers wait", total.In, total.Out)
 	case (s.windowFull || s.behind) && congested, s.slow && queues:
 		return fmt.Sprintf("the node sends %v and receives %v, and its publishers wait", total.Out, total.In)
 	}

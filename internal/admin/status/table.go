@@ -32,7 +32,7 @@ var metrics = []metric{
 	{"Node.Deaths", "node_own_deaths_total", "How often the other members declared this node dead, and ended its clients' connections."},
 	{"Node.Catchup", "node_catchup_percent", "Percentage fetched of the checkpoint or log with which the node catches up; 100 if none is being fetched."},
 
-	{"Node.Gap.Left", "node_gap", "What the node has left to catch up: records of a checkpoint, or else rounds."},
+	{"Node.Gap.Left", "node_gap", "Records of a checkpoint, or else transactions, that are left to catch up."},
 	{"Node.Gap.Lag", "node_lag_seconds", "How far the node is behind the others, up to about the node timeout."},
 	{"Node.Unread", "node_unread_messages", "Messages of peers that wait for the consensus loop."},
 	{"Node.WindowFull", "node_window_full_seconds_total", "Time that transactions waited for room in the send window."},

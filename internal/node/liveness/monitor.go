@@ -37,7 +37,8 @@ type Verdict struct {
 	Behind       bool  // this node does not keep up
 	NoQuorum     bool  // this node has had no quorum for the quorum timeout
 
-	Lag time.Duration // how long ago the cluster passed this node's index; it may be longer if Behind is set
+	Highest uint64        // the highest index that a correct peer is known to have applied
+	Lag     time.Duration // how long ago the cluster passed this node's index, up to about the node timeout
 }
 
 // Withdrawn returns why this node serves no clients, or "" if it does.
@@ -166,7 +167,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		for _, member := range due {
 			asking.Go(func() { m.exchange(ctx, member, own) })
 		}
-		next := &Verdict{NoQuorum: m.lacksQuorum()}
+		next := &Verdict{NoQuorum: m.lacksQuorum(), Highest: m.highest(members)}
 		if m.cfg.NodeTimeout > 0 && slices.Contains(members, m.cfg.Members.Self()) {
 			m.judge(next, own, members, time.Now())
 		}
@@ -288,6 +289,20 @@ func reached(own report, reports map[int]report, all event.Members) uint64 {
 	}
 	slices.Sort(indexes)
 	return indexes[len(indexes)-needed]
+}
+
+// highest returns the highest index that more peers have reported than can be faulty, or 0.
+func (m *Monitor) highest(members []int) uint64 {
+	var indexes []uint64
+	for _, r := range m.reports(members) {
+		indexes = append(indexes, r.Index)
+	}
+	slices.Sort(indexes)
+
+	if i := len(indexes) - 1 - event.Members(len(members)).Faulty(); i >= 0 {
+		return indexes[i]
+	}
+	return 0
 }
 
 // lacksQuorum reports whether the node has had no quorum for the quorum timeout. That is also the case if enough peers are connected but
