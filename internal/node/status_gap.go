@@ -13,11 +13,15 @@ const (
 	ByCheckpoint = "checkpoint"
 )
 
+// InTransactions is the usual unit of a Gap.
+const InTransactions = "transactions"
+
 // Gap says how far a node is behind the others.
 type Gap struct {
 	By   string        `json:"by,omitempty"` // how it catches up; empty: it need not
-	Left uint64        `json:"left"`         // records of the checkpoint, or else transactions
-	Lag  time.Duration `json:"lag"`          // how long ago the others passed its index, up to about the node timeout
+	Left uint64        `json:"left"`
+	Unit string        `json:"unit,omitempty"` // of Left: records, transactions or rounds
+	Lag  time.Duration `json:"lag"`            // how long ago the others passed its index, up to about the node timeout
 }
 
 // gap measures in transactions, since rounds differ too much in size to tell the time left. Only a node
@@ -31,20 +35,21 @@ func (n *Node) gap(p *driver.Status) Gap {
 	}
 
 	left := verdict.Highest - min(verdict.Highest, n.Index())
+	unit := InTransactions
 	if verdict.Highest == 0 {
+		unit = "rounds"
 		left = max(unread, p.Reached-min(p.Reached, p.Pending))
 	}
 
 	// The driver does not know of events that are queued on a thin link, or wait to be applied.
 	lags := p.State != driver.Active || int64(verdict.Lag) > readyPatience
-	g := Gap{Lag: verdict.Lag}
 	switch {
 	case fetched != nil && n.fetcher.fetching.Load():
-		g.By, g.Left = ByCheckpoint, unread
+		return Gap{By: ByCheckpoint, Left: unread, Unit: "records", Lag: verdict.Lag}
 	case fetched != nil && n.fetcher.readingLog.Load():
-		g.By, g.Left = ByLog, left
+		return Gap{By: ByLog, Left: left, Unit: unit, Lag: verdict.Lag}
 	case lags && left > 0:
-		g.By, g.Left = ByGossip, left
+		return Gap{By: ByGossip, Left: left, Unit: unit, Lag: verdict.Lag}
 	}
-	return g
+	return Gap{Lag: verdict.Lag}
 }

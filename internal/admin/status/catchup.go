@@ -18,21 +18,26 @@ const turnedAfter = 3 * time.Second
 
 // catchUp estimates when a node will have caught up, from how fast its gap shrinks.
 type catchUp struct {
-	by      string
-	largest uint64   // the largest gap since by changed
-	gaps    []sample // oldest first; only the first may be older than catchUpWindow
+	by, unit string
+	missed   uint64   // the index up to which the node has missed transactions; 0: it lacks later ones too
+	dropped  uint64   // the count of dropped events when missed was set
+	largest  uint64   // the largest gap since by changed
+	gaps     []sample // oldest first; only the first may be older than catchUpWindow
 }
 
 // update takes the present gap, and returns the progress, or nil if the node is not catching up.
 func (c *catchUp) update(s *node.Status, now time.Time) *inspect.CatchUp {
-	left := s.Gap.Left
-	if s.Gap.By != c.by {
-		*c = catchUp{by: s.Gap.By}
+	if s.Gap.By != c.by || s.Gap.Unit != c.unit {
+		*c = catchUp{by: s.Gap.By, unit: s.Gap.Unit, dropped: s.Dropped}
+		if c.by == node.ByGossip && c.unit == node.InTransactions {
+			c.missed = s.Index + s.Gap.Left
+		}
 	}
 	if c.by == "" {
 		return nil
 	}
 
+	left := c.left(s)
 	c.largest = max(c.largest, left, 1)
 	c.gaps = append(c.gaps, sample{now, left})
 	for len(c.gaps) > 1 && now.Sub(c.gaps[1].at) >= catchUpWindow {
@@ -61,4 +66,15 @@ func (c *catchUp) update(s *node.Status, now time.Time) *inspect.CatchUp {
 		progress.Stuck = span >= catchUpWindow
 	}
 	return progress
+}
+
+// left returns what the node has yet to fetch. While it keeps the new events that peers push, it lacks
+// only those that it has missed, however far the others get meanwhile.
+func (c *catchUp) left(s *node.Status) uint64 {
+	keepsNewEvents := s.Waiting > 0 && s.Dropped == c.dropped
+	if keepsNewEvents && s.Index < c.missed {
+		return c.missed - s.Index
+	}
+	c.missed = 0
+	return s.Gap.Left
 }

@@ -25,6 +25,7 @@ type shortage struct{ processor, link string }
 // symptoms are the ways in which a node suffers from its load.
 type symptoms struct {
 	behind     bool // it is behind the others, and does not gain on them
+	gains      bool // it is behind, but catches up
 	windowFull bool // its transactions wait until the peers have received earlier ones
 	slow       bool // its transactions take long, although rounds are decided
 	inputWaits bool // what it has received waits for the node itself
@@ -56,6 +57,7 @@ func (w readings) symptoms(load *inspect.Load) symptoms {
 	applied := last.node.OrderLatency.Sub(first.node.OrderLatency)
 	return symptoms{
 		behind:     lags && !gains && (load.CatchUp != nil || last.node.Gap.Lag >= longLag),
+		gains:      gains,
 		windowFull: waits && w.perSecond((last.node.WindowFull-first.node.WindowFull).Seconds()) >= 0.5,
 		slow:       waits && !lags && applied.Seconds >= slowOrder.Seconds()*float64(applied.Count()),
 		inputWaits: w.mostly(func(r *reading) bool { return r.node.Unread > 0 || r.node.BacklogBytes > 0 }),
@@ -84,21 +86,23 @@ func (w readings) slowLink(s symptoms, total inspect.Traffic) string {
 		return ""
 	}
 
-	queues, congested := w.congestion()
+	queues, congested := w.congestion(longQueue)
+	bloated, _ := w.congestion(slowOrder) // then even the reports that would show a lag are late
+	delayed := s.slow && queues || bloated && !s.gains
 	switch {
 	case s.behind && total.In > total.Out:
 		return fmt.Sprintf("the node receives %v and sends %v, and stays behind the others", total.In, total.Out)
-	case s.slow && queues && !s.windowFull && total.In > total.Out:
+	case delayed && !s.windowFull && total.In > total.Out:
 		return fmt.Sprintf("the node receives %v and sends %v, and its publishers wait", total.In, total.Out)
-	case (s.windowFull || s.behind) && congested, s.slow && queues:
+	case (s.windowFull || s.behind) && congested, delayed:
 		return fmt.Sprintf("the node sends %v and receives %v, and its publishers wait", total.Out, total.In)
 	}
 	return ""
 }
 
-// congestion reports whether the paths to all connected peers have a queue, and whether all have a
-// queue or losses. If one path is free, the bottleneck is not at this node.
-func (w readings) congestion() (queues, congested bool) {
+// congestion reports whether the paths to all connected peers have a queue of at least that length, and
+// whether all have one or losses. If one path is free, the bottleneck is not at this node.
+func (w readings) congestion(least time.Duration) (queues, congested bool) {
 	first, last := w.ends()
 	queues, congested = true, true
 	for _, now := range last.peers {
@@ -107,7 +111,7 @@ func (w readings) congestion() (queues, congested bool) {
 		}
 		queue := w.mostly(func(r *reading) bool {
 			p := r.peer(now.Member)
-			return p.RTT-p.MinRTT >= max(longQueue, p.MinRTT/4) // long paths have more jitter
+			return p.RTT-p.MinRTT >= max(least, p.MinRTT/4) // long paths have more jitter
 		})
 		before := first.peer(now.Member)
 		lossy := lossyBytes*(now.Wire.Lost-before.Wire.Lost) > now.Wire.Out-before.Wire.Out
