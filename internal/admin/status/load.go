@@ -64,6 +64,18 @@ func (m *loadMeter) add(r *reading) {
 	m.shortage = w.shortage(m.load)
 }
 
+// mayLackProcessor reports whether it is worth watching the processor closely. For an idle node it is not.
+func (m *loadMeter) mayLackProcessor(wokeLate bool) bool {
+	n := len(m.readings)
+	if n < 2 {
+		return false
+	}
+
+	before, now := &m.readings[n-2].node, &m.readings[n-1].node
+	waits := before.PoolCount > 0 && now.PoolCount > 0 || now.Gap.Lag > 0 || now.Pause > 0
+	return now.Gap.By != "" || now.Round > before.Round && (wokeLate || waits)
+}
+
 func (w readings) processor() *inspect.Processor {
 	first, last := w.ends()
 	before, now := first.processor, last.processor

@@ -92,3 +92,17 @@ func TestCatchUpEstimatesEachStep(t *testing.T) {
 		}
 	}
 }
+
+func TestIdleNodeIsNotWatchedClosely(t *testing.T) {
+	var m loadMeter
+	m.add(busyReading(time.Second))
+	m.add(busyReading(2 * time.Second))
+	if m.mayLackProcessor(false) || !m.mayLackProcessor(true) {
+		t.Error("a node that keeps up must be watched closely only if it wakes late")
+	}
+
+	m.add(busyReading(2 * time.Second)) // no round was decided
+	if m.mayLackProcessor(true) {
+		t.Error("an idle node is watched closely")
+	}
+}

@@ -80,7 +80,11 @@ func (m *Monitor) sleep(ctx context.Context, d time.Duration) (t cores.Times, ok
 	if m.Processor == nil {
 		return cores.Times{}, pace.Sleep(ctx, d)
 	}
-	return m.Processor.Sleep(ctx, d)
+
+	m.mu.Lock()
+	closely := m.meter.mayLackProcessor(m.Processor.WokeLate())
+	m.mu.Unlock()
+	return m.Processor.Sleep(ctx, d, closely)
 }
 
 // measure is like Status, but first updates the load.

@@ -12,9 +12,9 @@ const (
 	slowOrder = time.Second
 	// longLag is the lag from which a node counts as behind. Members report their index once a second.
 	longLag = 1500 * time.Millisecond
-	// A path is congested if its datagrams wait for longQueue, or one byte in lossyBytes is lost.
-	longQueue  = 30 * time.Millisecond
-	lossyBytes = 50
+	// A path is congested if its datagrams wait for longQueue, or are lost. Any loss counts, since
+	// QUIC slows down so that a fast link loses few.
+	longQueue = 30 * time.Millisecond
 	// leastTraffic, 64 kbit/s, is more than a node exchanges when it only waits for its peers.
 	leastTraffic inspect.ByteRate = 8000
 )
@@ -113,8 +113,7 @@ func (w readings) congestion(least time.Duration) (queues, congested bool) {
 			p := r.peer(now.Member)
 			return p.RTT-p.MinRTT >= max(least, p.MinRTT/4) // long paths have more jitter
 		})
-		before := first.peer(now.Member)
-		lossy := lossyBytes*(now.Wire.Lost-before.Wire.Lost) > now.Wire.Out-before.Wire.Out
+		lossy := now.Wire.Lost > first.peer(now.Member).Wire.Lost
 
 		queues = queues && queue
 		congested = congested && (queue || lossy)

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// A process that uses less than one part in idleShare of a processor is not probed.
-	idleShare = 100
 	// probeEvery shares no short period with the 100 ms of a container's quota.
 	probeEvery = 62 * time.Millisecond
 	// lateProbe is the delay from which a probe shows that the process could not run.
@@ -26,28 +24,32 @@ type Times struct {
 	Stopped time.Duration // unable to run at all: held by a quota, a signal or a hypervisor
 }
 
-// Watch measures Times. Queued and Stopped grow only while the process is at work, since measuring
-// them would wake an idle one. One goroutine uses a Watch.
+// Watch measures Times. One goroutine uses it.
 type Watch struct {
 	times Times
-	works bool
+	late  bool
 }
 
-// Sleep waits for d, and returns the times so far. ok is false if ctx has ended.
-func (w *Watch) Sleep(ctx context.Context, d time.Duration) (t Times, ok bool) {
+// Sleep waits for d, and returns the times so far. Queued and Stopped grow only if closely is set,
+// which costs about half as much as a whole idle node. ok is false if ctx has ended.
+func (w *Watch) Sleep(ctx context.Context, d time.Duration, closely bool) (t Times, ok bool) {
 	end := time.Now().Add(d)
-	if w.works {
+	var stopped time.Duration
+	if closely {
 		before := queued()
-		w.times.Stopped += probe(end, func(d time.Duration) bool { return pace.Sleep(ctx, d) })
+		stopped = probe(end, func(d time.Duration) bool { return pace.Sleep(ctx, d) })
 		w.times.Queued += max(0, queued()-before) // a thread may have ended
 	}
 	ok = pace.Sleep(ctx, time.Until(end))
 
-	used := Used()
-	w.works = used-w.times.Used > d/idleShare
-	w.times.Used = used
+	w.late = stopped > 0 || time.Since(end) > lateProbe
+	w.times.Stopped += stopped
+	w.times.Used = Used()
 	return w.times, ok
 }
+
+// WokeLate reports whether the process could not run at some moment of the last Sleep.
+func (w *Watch) WokeLate() bool { return w.late }
 
 // probe estimates for how long the process cannot run before end. No counter of the system covers
 // all causes, so it tries to wake at fixed moments, and counts those that it misses.
