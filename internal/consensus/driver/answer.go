@@ -23,7 +23,7 @@ func (d *Driver) answer(peer int, m *event.Message) {
 		part = d.fitMessage(list, limit)
 		slices.SortFunc(part, byIndex)
 	}
-	d.recordAnswer(peer, part)
+	d.recordAnswer(peer, part, m.Limit > 0)
 	if m.Limit == 0 { // the peer's program knows no replies
 		d.sendEvents(peer, part)
 		return
@@ -123,10 +123,13 @@ func (d *Driver) fitMessage(list []*vertex, limit int) []*vertex {
 
 // recordAnswer records events that are sent to a peer on request. A correct peer seldom requests an event twice: only if the
 // connection was lost, or if the event arrived too late or too early to be kept.
-func (d *Driver) recordAnswer(peer int, list []*vertex) {
+func (d *Driver) recordAnswer(peer int, list []*vertex, packed bool) {
 	p := &d.peers[peer]
 	for _, v := range list {
 		size := uint64(sizeOf(v.event))
+		if packed {
+			size = uint64(packedOverhead + len(v.event.Payload))
+		}
 		p.handed += size
 		if v.handed.has(peer) {
 			p.repeated += size

@@ -317,7 +317,10 @@ func (d *Driver) setTime(now int64) {
 func (d *Driver) Connected(peer int, now int64) {
 	d.setTime(now)
 	d.peers[peer].connected = true
-	d.peers[peer].connection = connection{late: lateness{missed: d.creator.seq, at: d.time}}
+	d.peers[peer].connection = connection{
+		late: lateness{missed: d.creator.seq, at: d.time},
+		received: meter{since: d.time},
+	}
 	d.setIntervals()
 	d.window.unmark(peer, false)
 	d.restartStrandedTimer(peer)

@@ -13,6 +13,8 @@ const (
 	longAnswerEvents = 16
 	// Estimated sizes in bytes: of an event without parents and payload, of a parent, and of a tip.
 	eventOverhead, parentSize, tipSize = 160, 48, 40
+	// packedOverhead is the estimated size of an event without its payload in a reply.
+	packedOverhead = 90
 )
 
 // peer is this node's knowledge of a peer. An "own" event is one that this node has created.

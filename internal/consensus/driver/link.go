@@ -64,6 +64,7 @@ func scale(bytes, wanted, taken int64) int64 { return bytes * (wanted / 1e3) / m
 // downlink is what this node knows about the way from all its peers to itself.
 type downlink struct {
 	queue    int64 // ns that data waits on that way
+	received meter
 	rate     int64 // bytes per second
 	peak     int64 // the highest recent rate
 	peakAt   int64 // when it was measured; this and the following times are in the driver's own time
@@ -78,7 +79,7 @@ func (d *Driver) readLinks() {
 	}
 
 	l := &d.downlink
-	l.rate = 0
+	total := l.received.total
 	queues := make([]int64, 0, usualMembers)
 	for i := range d.peers {
 		p := &d.peers[i]
@@ -89,10 +90,13 @@ func (d *Driver) readLinks() {
 		if p.link.Reading > flightQueue && p.link.Received > p.received.total { // its confirmations wait behind that
 			d.measureLateness(i, p.late.has)
 		}
+		total += p.link.Received - min(p.received.total, p.link.Received)
 		p.received.update(p.link.Received, d.time, rateSpan)
-		l.rate += p.received.rate
 		queues = append(queues, p.link.Queue)
 	}
+
+	l.received.update(total, d.time, rateSpan)
+	l.rate = l.received.recent(d.time)
 
 	// A queue that more than f peers show is at this end, and is not made up.
 	l.queue = 0

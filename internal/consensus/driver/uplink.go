@@ -11,8 +11,8 @@ import (
 // the bytes of own events in flight (made, but not confirmed by a quorum) are limited to what the
 // network was last seen to carry in a short time. Further transactions wait in the Source.
 const (
-	// Bounds on the limit, in bytes. At 256 kbit/s, three copies of leastInFlight take 0.14 s.
-	leastInFlight = 1500
+	// Bounds on the limit, in bytes. At 256 kbit/s, three copies of leastInFlight take 0.4 s.
+	leastInFlight = 4 << 10
 	firstInFlight = 12 << 10
 	mostInFlight  = 256 << 20
 	// flightQueue is by how many ns payload may prolong a flight, beyond half the time of a small one.
@@ -24,8 +24,6 @@ const (
 	flightKept = 10e9
 	// eventsInFlight is into how many events the limit is divided, so that the link does not run empty.
 	eventsInFlight = 3
-	// leastPayload is the lowest limit on the payload of one event, in bytes.
-	leastPayload = 1 << 10
 	// maxFlights bounds the flights that are remembered.
 	maxFlights = 4096
 	// maxBlockedInterval bounds the interval, in ns, between own events that queue up behind overdue ones.
@@ -123,7 +121,7 @@ func (d *Driver) payloadLimit() int {
 	if d.quorum == 1 {
 		return d.policy.MaxPayload
 	}
-	return min(max(d.uplink.limit/eventsInFlight, leastPayload), d.policy.MaxPayload)
+	return min(d.uplink.limit/eventsInFlight, d.policy.MaxPayload)
 }
 
 // launch records a new own event.
