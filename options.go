@@ -198,8 +198,9 @@ type Options struct {
 	BanAfter int           `flag:"ban-after" from:"0" to:"1073741824" help:"block an IP address after this many offences, such as malformed packets or wrong passwords, within a minute; 0: never"`
 	BanTime  time.Duration `flag:"ban-time" default:"10m" from:"1s" to:"365d" help:"how long --ban-after blocks an address"`
 
-	// How long a client has to connect, and how long a publish may wait while buffers are full. Seconds, or with a unit: 10s, 1m30s.
-	ConnectTimeout time.Duration `flag:"connect-timeout" default:"10s" from:"1s" to:"1h" help:"how long a client may take to connect, and a publish may wait while buffers are full"`
+	// How long a client has to connect, and how long a publish may wait while buffers are full and nothing is ordered.
+	// Seconds, or with a unit: 10s, 1m30s.
+	ConnectTimeout time.Duration `flag:"connect-timeout" default:"10s" from:"1s" to:"1h" help:"how long a client may take to connect, and a publish may wait while buffers are full and nothing is ordered"`
 
 	// The longest keep alive interval for MQTT 5 clients. It also applies to clients that ask for no keep alive. 0: no limit.
 	MaxKeepAlive time.Duration `flag:"max-keep-alive" live:"new" default:"1h" from:"0" to:"65535s" help:"longest keep alive for MQTT 5 clients, also applied to those that ask for none; 0: no limit"`

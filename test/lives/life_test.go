@@ -95,6 +95,10 @@ func newLife(t *testing.T, dir string, seed uint64, only string) *life {
 // live founds the cluster, lets its storms happen, and judges what the clients have seen.
 func (l *life) live() {
 	storms := l.drawStorms()
+	if slices.ContainsFunc(storms, func(k *stormKind) bool { return k.name == "scarce" }) {
+		// That storm expects clients to stay connected, and ordering can take seconds in it.
+		l.options.NodeTimeout, l.options.ConnectTimeout, l.options.QuorumTimeout = 10*time.Second, 10*time.Second, 0
+	}
 	l.found(storms[0])
 	for _, s := range storms {
 		if l.clients == nil && s.name != "scarce" { // that storm starts them if it has room for them

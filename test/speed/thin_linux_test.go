@@ -40,6 +40,7 @@ var (
 	smallP50      = figure{"small p50", seconds}
 	smallMax      = figure{"small max", seconds}
 	fetched       = figure{"fetched", scaled(1, "%.2f ×")}
+	perPayload    = figure{"per payload", scaled(1, "%.2f ×")}
 	usualReceived = figure{"received before", scaled(1, "%.2f ×")}
 	readyAfter    = figure{"ready after", seconds}
 	payloadShare  = figure{"payload", scaled(100, "%.0f %%")}
@@ -69,6 +70,7 @@ func thinTrials(without []string) (trials []trial) {
 			row{"… the slowest of them", smallMax, nil})
 		add("away", thinRun.away,
 			row{"away for 8 s: bytes fetched per byte missed", fetched, []goal{{"four", atMost, 1.5, ""}}},
+			row{"… per byte of payload missed", perPayload, nil},
 			row{"… ready after", readyAfter, nil},
 			row{"… bytes received per byte of payload before it left", usualReceived, nil})
 		add("overload", thinRun.overload,
@@ -122,7 +124,8 @@ func (r thinRun) away(s *sample) error {
 	time.Sleep(thinWarmup)
 	received, ordered := r.received(), load.ordered()
 	time.Sleep(thinWarmup)
-	s.add(usualReceived, (r.received()-received)/(load.ordered()-ordered))
+	usual := (r.received() - received) / (load.ordered() - ordered)
+	s.add(usualReceived, usual)
 
 	// A killed node would take its network namespace with it.
 	check(r.t, syscall.Kill(r.PIDs[thinNode], syscall.SIGSTOP))
@@ -137,7 +140,9 @@ func (r thinRun) away(s *sample) error {
 		return fmt.Errorf("%w; it has received %.1f times what it missed", err, (r.received()-received)/missed)
 	}
 	continued := reached - ordered - missed
-	s.add(fetched, (r.received()-received-continued)/missed)
+	extra := r.received() - received - continued
+	s.add(fetched, extra/(missed*usual))
+	s.add(perPayload, extra/missed)
 	s.add(readyAfter, time.Since(began).Seconds())
 	return nil
 }

@@ -111,6 +111,17 @@ func (l *line) forward(node int, inbox chan heard) {
 	}
 }
 
+// confirmOwn makes the driver believe that the peers have all its events, so that it does not spare their links.
+func confirmOwn(d *driver.Driver, now int64) {
+	own := d.Own()
+	if own == nil {
+		return
+	}
+	for _, node := range honest {
+		d.Receive(node, &event.Message{Tips: []event.Tip{{Creator: self, Seq: own.Seq, ID: own.ID()}}}, now)
+	}
+}
+
 func (f *flooder) gossip(ctx context.Context, lines []*line, inbox chan heard, backlog *applier.Backlog) {
 	d := driver.New(driver.Config{
 		Members: len(f.book.Members), Self: self, Domain: f.book.Domain(), Source: f,
@@ -127,6 +138,7 @@ func (f *flooder) gossip(ctx context.Context, lines []*line, inbox chan heard, b
 			h := <-inbox
 			d.Receive(h.from, h.message, now)
 		}
+		confirmOwn(d, now)
 		d.Hold(false)
 		d.Submitted(now)
 		d.Tick(now)

@@ -318,7 +318,7 @@ func (d *Driver) Connected(peer int, now int64) {
 	d.setTime(now)
 	d.peers[peer].connected = true
 	d.peers[peer].connection = connection{
-		late: lateness{missed: d.creator.seq, at: d.time},
+		late:     lateness{missed: d.creator.seq, at: d.time},
 		received: meter{since: d.time},
 	}
 	d.setIntervals()

@@ -109,7 +109,7 @@ func (m *Message) append(dst []byte, appendPayload func(dst, payload []byte) []b
 	case m.Outlines:
 		appendHead = (*Event).appendOutline
 	case m.Reply:
-		appendHead = (&packer{places: make(map[ID]int, len(m.Events))}).appendHead
+		appendHead = newPacker().appendHead
 	}
 
 	flags := m.flags()
@@ -172,7 +172,7 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	case m.Outlines:
 		decode, most = decodeOutline, 1
 	case m.Reply:
-		decode, most = m.decodePacked, MaxReplyEvents
+		decode, most = newPacker().decode, MaxReplyEvents
 	}
 
 	d.Each(MaxMessageIDs, func() { m.Tips = append(m.Tips, Tip{Creator: d.member(), Seq: d.Uvarint(), ID: d.id()}) })

@@ -6,10 +6,27 @@ import "encoding/binary"
 // payload, and names a parent that is in the same reply by its distance. An event without payload then
 // has a third of its size, and such events are most of what a node fetches after it was away.
 
-// packer writes the events of one reply.
+// packer writes or reads the events of one reply.
 type packer struct {
-	events []*Event   // those written so far
+	events []*Event   // those so far
 	places map[ID]int // their indexes
+}
+
+func newPacker() *packer { return &packer{places: map[ID]int{}} }
+
+func (p *packer) add(e *Event) {
+	p.places[e.id] = len(p.events)
+	p.events = append(p.events, e)
+}
+
+// distance returns how many events ago a parent came, or 0 if it has to be spelled out. A faulty creator
+// may describe a parent wrongly, and its signature covers that description.
+func (p *packer) distance(parent *Parent) int {
+	place, ok := p.places[parent.ID]
+	if !ok || p.events[place].AsParent() != *parent {
+		return 0
+	}
+	return len(p.events) - place
 }
 
 // appendHead appends the packed form up to the payload.
@@ -24,25 +41,24 @@ func (p *packer) appendHead(e *Event, dst []byte) []byte {
 	dst = append(dst, e.Coin)
 	dst = append(dst, e.Signature[:]...)
 
-	p.places[e.id] = len(p.events)
-	p.events = append(p.events, e)
+	p.add(e)
 	return binary.AppendUvarint(dst, uint64(len(e.Payload)))
 }
 
 func (p *packer) appendParent(dst []byte, parent *Parent) []byte {
-	// A faulty creator may describe a parent wrongly, and its signature covers that description.
-	place, ok := p.places[parent.ID]
-	if ok && p.events[place].AsParent() == *parent {
-		return binary.AppendUvarint(dst, uint64(len(p.events)-place))
+	distance := p.distance(parent)
+	dst = binary.AppendUvarint(dst, uint64(distance))
+	if distance > 0 {
+		return dst
 	}
-	return parent.append(append(dst, 0))
+	return parent.append(dst)
 }
 
-// decodePacked reads the next event of the reply m.
-func (m *Message) decodePacked(b []byte, domain Domain) (*Event, []byte, error) {
+// decode reads the next event.
+func (p *packer) decode(b []byte, domain Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
 	e := &Event{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint()}
-	d.Each(MaxMembers, func() { e.Parents = append(e.Parents, d.packedParent(m.Events)) })
+	d.Each(MaxMembers, func() { e.Parents = append(e.Parents, p.decodeParent(&d)) })
 	e.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	e.Coin = d.Byte()
 	e.Signature = Signature(d.Fixed(len(e.Signature)))
@@ -50,13 +66,24 @@ func (m *Message) decodePacked(b []byte, domain Domain) (*Event, []byte, error) 
 	if d.Err != nil {
 		return nil, nil, d.Err
 	}
-	return e, d.Rest, e.Seal(domain)
+
+	if err := e.Seal(domain); err != nil {
+		return nil, nil, err
+	}
+	p.add(e)
+	return e, d.Rest, nil
 }
 
-func (d *decoder) packedParent(earlier []*Event) Parent {
-	distance := d.count(uint64(len(earlier)))
+func (p *packer) decodeParent(d *decoder) (parent Parent) {
+	distance := d.count(uint64(len(p.events)))
 	if distance == 0 || d.Err != nil {
-		return d.parent()
+		parent = d.parent()
+	} else {
+		parent = p.events[len(p.events)-distance].AsParent()
 	}
-	return earlier[len(earlier)-distance].AsParent()
+
+	if distance != p.distance(&parent) {
+		d.Fail("a parent is not in its shortest form")
+	}
+	return parent
 }

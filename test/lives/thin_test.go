@@ -1,0 +1,312 @@
+package lives
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/node"
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+var allLinks = flag.Bool("all-links", false, "run the tests of thin links with many rates, buffers and delays")
+
+// thinCluster is a cluster of four whose last node is to get a thin link.
+type thinCluster struct {
+	*life
+	link         bandwidth
+	strong, thin *host
+}
+
+// onThinLinks runs a test with each kind of link.
+func onThinLinks(t *testing.T, test func(*thinCluster)) {
+	const ms = time.Millisecond
+	rates, buffers, delays := []int{1000}, []time.Duration{100 * ms}, []time.Duration{ms / 2}
+	if *allLinks {
+		rates = append(rates, 5000, 20_000)
+		buffers = append(buffers, 10*ms, 3000*ms)
+		delays = append(delays, 30*ms)
+	}
+
+	for _, kbits := range rates {
+		for _, buffer := range buffers {
+			for _, delay := range delays {
+				t.Run(fmt.Sprintf("%dkbit,%v,%v", kbits, buffer, delay), func(t *testing.T) {
+					runThin(t, bandwidth{kbits, buffer}, delay, test)
+				})
+			}
+		}
+	}
+}
+
+func runThin(t *testing.T, link bandwidth, delay time.Duration, test func(*thinCluster)) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		l := newLife(t, dir, 1, "")
+		defer l.end()
+		l.network.delay = delay
+		l.options.Durability, l.options.NodeTimeout, l.options.QuorumTimeout = "flush", 10*time.Second, 0
+
+		var directing sync.WaitGroup // life.fatalf ends its goroutine
+		directing.Go(func() {
+			l.found(&stormKind{members: 4})
+			if len(l.hosts) != 4 {
+				l.fatalf("the seed has drawn %d members", len(l.hosts))
+			}
+			test(&thinCluster{l, link, l.hosts[0], l.hosts[3]})
+		})
+		directing.Wait()
+	})
+}
+
+func (c *thinCluster) narrow() { c.network.limit(c.thin, c.link, c.link) }
+
+// bytesIn returns how many bytes the link carries in a time.
+func (c *thinCluster) bytesIn(d time.Duration) int {
+	return int(d.Seconds() * float64(c.link.kbits) * 125)
+}
+
+func (c *thinCluster) received() int {
+	_, down := c.network.carried(c.thin)
+	return down
+}
+
+func (c *thinCluster) nodeStatus(h *host) node.Status {
+	var s struct{ Node node.Status }
+	out, err := h.request("GET /status", nil)
+	c.check(err)
+	c.check(json.Unmarshal(out, &s))
+	return s.Node
+}
+
+// handed returns how many bytes the thin node has got on request.
+func (c *thinCluster) handed() (bytes float64) {
+	for _, h := range c.hosts[:3] {
+		bytes += float64(c.nodeStatus(h).Peers[2].Handed)
+	}
+	return bytes
+}
+
+// atMost logs a figure, and fails the test if it is above a limit.
+func (c *thinCluster) atMost(what string, got, limit float64) {
+	c.t.Helper()
+	if got > limit {
+		c.t.Errorf("%s: %.2f, above %.2f", what, got, limit)
+	} else {
+		c.t.Logf("%s: %.2f", what, got)
+	}
+}
+
+func (c *thinCluster) dial(h *host) *client.Client {
+	conn, err := c.outside.DialContext(c.ctx, "tcp", h.addr(mqttPort))
+	c.check(err)
+	dialed, err := client.Connect(c.ctx, conn, client.Options{Inflight: 1000})
+	c.check(err)
+	return dialed
+}
+
+// steadyLoad is a client that publishes at a fixed rate.
+type steadyLoad struct {
+	stop func()
+
+	mu     sync.Mutex
+	totals loadTotals // guarded by mu
+}
+
+// loadTotals describes acknowledged messages.
+type loadTotals struct {
+	count, bytes   int
+	waits, longest time.Duration
+}
+
+func (c *thinCluster) publishEvery(every time.Duration, size int, at *host) *steadyLoad {
+	publisher, stopped := c.dial(at), make(chan struct{})
+	s := &steadyLoad{stop: func() { close(stopped) }}
+	go func() {
+		for pace.Sleep(c.ctx, every) && !pace.Closed(stopped) {
+			sent := time.Now()
+			done := func(err error) {
+				if err != nil {
+					c.errorf("a client of %s: %v", at, err)
+				}
+				s.count(size, time.Since(sent))
+			}
+			if err := publisher.PublishAsync("load", make([]byte, size), 1, done); err != nil {
+				done(err)
+			}
+		}
+	}()
+	return s
+}
+
+func (s *steadyLoad) count(size int, wait time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.totals
+	s.totals = loadTotals{t.count + 1, t.bytes + size, t.waits + wait, max(t.longest, wait)}
+}
+
+// take returns the totals since the last call.
+func (s *steadyLoad) take() loadTotals {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.totals
+	s.totals = loadTotals{}
+	return t
+}
+
+// meanWait is in seconds, and is one hour if nothing was acknowledged.
+func (t loadTotals) meanWait() float64 {
+	if t.count == 0 {
+		return time.Hour.Seconds()
+	}
+	return t.waits.Seconds() / float64(t.count)
+}
+
+// awaitCurrent waits until the thin node is ready and has what the others had a second earlier.
+func (c *thinCluster) awaitCurrent() {
+	c.await("the thin node is current", 5*time.Minute, func() error {
+		index := c.nodeStatus(c.strong).Index
+		c.sleep(time.Second)
+		if s, err := c.thin.status(); err != nil || s.Node.Index < index {
+			return fmt.Errorf("it is at %d of %d", s.Node.Index, index)
+		}
+		return c.thin.ready()
+	})
+}
+
+func TestThinLinkSendsLargeMessage(t *testing.T) {
+	onThinLinks(t, func(c *thinCluster) {
+		c.narrow()
+		others, small := c.publishEvery(50*time.Millisecond, 32, c.strong), c.publishEvery(time.Second/5, 32, c.thin)
+		camera := c.dial(c.thin)
+		c.sleep(2 * time.Second)
+
+		size, began := min(1e6, c.bytesIn(4*time.Second)), time.Now()
+		c.check(camera.Publish(c.ctx, "picture", make([]byte, size), 1, false))
+		c.atMost("times what its bytes need", time.Since(began).Seconds()/c.link.timeFor(3*size).Seconds(), 2)
+
+		c.sleep(2 * time.Second)
+		c.atMost("longest wait of a small message", small.take().longest.Seconds(), 2)
+		c.atMost("mean wait at a strong node", others.take().meanWait(), 0.5)
+		c.atMost("stale events", float64(c.nodeStatus(c.thin).StaleEvents), 0)
+	})
+}
+
+// The node has measured a fast link, and so sends far too much at first.
+func TestThinLinkBeginsUnderLoad(t *testing.T) {
+	onThinLinks(t, func(c *thinCluster) {
+		c.publishEvery(50*time.Millisecond, 32, c.strong)
+		camera, picture := c.dial(c.thin), make([]byte, c.bytesIn(time.Second))
+		c.sleep(2 * time.Second)
+		c.check(camera.Publish(c.ctx, "picture", picture, 1, false))
+
+		c.narrow()
+		began := time.Now()
+		c.check(camera.Publish(c.ctx, "picture", picture, 1, false))
+		c.atMost("times what its bytes need", time.Since(began).Seconds()/c.link.timeFor(3*len(picture)).Seconds(), 3.5)
+	})
+}
+
+func TestThinLinkReceivesLargeMessageOnce(t *testing.T) {
+	onThinLinks(t, func(c *thinCluster) {
+		c.narrow()
+		c.publishEvery(time.Second/5, 32, c.hosts[1])
+		c.publishEvery(time.Second, 32, c.thin)
+		camera, size := c.dial(c.strong), min(4e6, c.bytesIn(4*time.Second))
+		c.sleep(2 * time.Second)
+
+		c.check(camera.Publish(c.ctx, "picture", make([]byte, size), 1, false))
+		c.awaitCurrent()
+
+		c.atMost("share that was also sent on request", c.handed()/float64(size), 0.3)
+	})
+}
+
+func TestThinLinkCatchesUp(t *testing.T) {
+	onThinLinks(t, func(c *thinCluster) {
+		const size, away = 10_000, 8 * time.Second
+		c.narrow()
+		load := c.publishEvery(3*c.link.timeFor(size), size, c.strong)
+		c.sleep(2 * time.Second)
+
+		c.thin.terminate()
+		load.take()
+		c.sleep(away)
+		missed, handed := load.take().bytes, c.handed()
+		before, began := c.received(), time.Now()
+		c.thin.start()
+		c.awaitCurrent()
+
+		totals := load.take()
+		c.atMost("bytes fetched for a byte of payload", (c.handed()-handed)/float64(missed), 1.5)
+		c.atMost("bytes received for a byte of payload", float64(c.received()-before)/float64(missed+totals.bytes), 2)
+		c.atMost("times as long as it was away", time.Since(began).Seconds()/away.Seconds(), 2)
+		c.atMost("mean wait at a strong node", totals.meanWait(), 0.5)
+	})
+}
+
+func TestThinLinkSlowsItsPublishers(t *testing.T) {
+	onThinLinks(t, func(c *thinCluster) {
+		const size, lasts = 1000, 8 * time.Second
+		c.narrow()
+		load := c.publishEvery(c.link.timeFor(3*size)/2, size, c.thin)
+		c.sleep(2 * time.Second)
+
+		load.take()
+		c.sleep(lasts)
+		c.atMost("share of the link without payload", 1-float64(3*load.take().bytes)/float64(c.bytesIn(lasts)), 0.4)
+		c.check(c.thin.ready())
+	})
+}
+
+// The others do not wait for a node that cannot carry their payload. It returns when the load falls.
+func TestThinLinkIsLeftBehind(t *testing.T) {
+	onThinLinks(t, func(c *thinCluster) {
+		c.narrow()
+		small := c.publishEvery(time.Second/5, 32, c.strong)
+		c.sleep(2 * time.Second)
+		usual := small.take().meanWait()
+
+		load := c.publishEvery(time.Second/10, 4*c.bytesIn(time.Second/10), c.strong)
+		c.sleep(10 * time.Second)
+		small.take()
+		c.sleep(5 * time.Second)
+		c.atMost("added wait at a strong node", small.take().meanWait()-usual, 0.02)
+
+		load.stop()
+		needs, began := c.link.timeFor(load.take().bytes), time.Now()
+		c.awaitCurrent()
+		c.atMost("times what the bytes need", time.Since(began).Seconds()/needs.Seconds(), 1.5)
+	})
+}
+
+// The payload takes a fraction of the link, but the rounds of the strong nodes would take several times all of it.
+func TestThinLinkIsNotOutrun(t *testing.T) {
+	onThinLinks(t, func(c *thinCluster) {
+		c.narrow()
+		c.expectNotOutrun()
+	})
+}
+
+func TestSlowProcessorIsNotOutrun(t *testing.T) {
+	runThin(t, bandwidth{}, time.Millisecond/2, func(c *thinCluster) {
+		c.thin.processor.setSpeed(speed{slowdown: 8, quota: quotaPeriod / 10})
+		c.expectNotOutrun()
+	})
+}
+
+func (c *thinCluster) expectNotOutrun() {
+	weak, strong := c.publishEvery(time.Second/5, 32, c.thin), c.publishEvery(10*time.Millisecond, 32, c.strong)
+	c.sleep(5 * time.Second)
+	c.atMost("longest wait at the weak node at first", weak.take().longest.Seconds(), 5)
+
+	c.sleep(7 * time.Second)
+	c.atMost("mean wait at the weak node", weak.take().meanWait(), 1)
+	c.atMost("mean wait at a strong node", strong.take().meanWait(), 0.5)
+}
