@@ -55,6 +55,8 @@ func (a *assembly) holdsPublish() bool {
 	return a.filled > 0 && (a.command[0] == kindPublish || a.command[0] == kindPublishOnce)
 }
 
+func (a *assembly) holdsRecall() bool { return a.filled > 0 && a.command[0] == kindRecall }
+
 // dropAssemblies discards the unfinished commands of a member that has restarted or left.
 func (m *Machine) dropAssemblies(n *node) {
 	for lane := range n.assemblies {
@@ -62,11 +64,11 @@ func (m *Machine) dropAssemblies(n *node) {
 	}
 }
 
-// dropPublishFragments discards the unfinished messages of a member whose connections have ended. If
-// it was only declared dead, it may still complete its other commands and its parts.
-func (m *Machine) dropPublishFragments(n *node) {
+// dropMessageFragments discards the unfinished publishes and Recalls of a member whose connections have
+// ended. If it was only declared dead, it may still complete its other commands and its parts.
+func (m *Machine) dropMessageFragments(n *node) {
 	for lane := range Lanes {
-		if a := &n.assemblies[lane]; a.holdsPublish() {
+		if a := &n.assemblies[lane]; a.holdsPublish() || a.holdsRecall() {
 			a.drop(m)
 		}
 	}

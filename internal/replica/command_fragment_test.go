@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/foxmq/foxmq/internal/cluster/level"
+	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/replica"
 )
 
@@ -173,5 +174,60 @@ func TestSmallFragmentsCostLinearWork(t *testing.T) {
 	}
 	if stored > 2*len(command) || price > 8*len(command) {
 		t.Errorf("%d bytes were hashed and %d ns counted for %d bytes", stored, price, len(command))
+	}
+}
+
+// A Recall has copies of messages, which an erasure would not reach.
+func TestADeadMemberLeavesNoFragmentsOfARecall(t *testing.T) {
+	past := replica.Past{Message: &replica.Message{Topic: "t", Payload: make([]byte, 5000)}}
+	recall := (&replica.Recall{Connection: 1, Messages: []replica.Past{past}}).Append(nil)
+	c := newCollector(t, level.Fragments)
+	c.expect(replica.Applied, 0, fragmentOf(recall, 0, 4000))
+
+	for member := 1; member < 4; member++ {
+		c.expect(replica.Applied, member, &replica.Suspect{Incarnation: 1})
+	}
+	if len(c.assemblies()) > 0 {
+		t.Fatal("records are left")
+	}
+	c.expect(replica.Stale, 0, fragmentOf(recall, 4000, len(recall)))
+}
+
+// Member 1 leaves and 3 is replaced while all are in the middle of a command.
+func TestUnfinishedCommandsWhenMembersChange(t *testing.T) {
+	c, next, newcomer := newChanging(t, level.Fragments)
+	for member := range 4 {
+		c.apply(member, &replica.Approve{List: next, Until: 2e9}, replica.Applied)
+	}
+	ready, err := membership.SignReady(next, newcomer, 1e9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.apply(0, &replica.Confirm{List: next.Digest(), Promise: *ready}, replica.Applied)
+
+	connect := (&replica.Connect{Connection: 1, ClientID: "late"}).Append(nil)
+	rest := fragmentOf(connect, 3, len(connect))
+	last := rest.Append(nil)
+	for member := range 4 {
+		c.apply(member, fragmentOf(connect, 0, 3), replica.Applied)
+		header := c.headers[member]
+		c.apply(member, &replica.Part{Span: fragmentOf(last, 0, 2).Span}, replica.Applied)
+		c.headers[member] = header
+	}
+
+	c.list = next
+	c.machine.SetMembers(next)
+	delete(c.headers, 3)
+	c.apply(3, rest, replica.Stale)
+	c.apply(2, rest, replica.Applied)
+	c.apply(0, &replica.Part{Span: fragmentOf(last, 2, len(last)).Span}, replica.Applied)
+
+	if c.machine.Connections(0) != 1 {
+		t.Error("the command of a member that stays had no effect")
+	}
+	for key, value := range c.records {
+		if key[0] == 16 && value != nil {
+			t.Errorf("the record %x is left", key)
+		}
 	}
 }

@@ -48,7 +48,7 @@ func (m *Machine) releaseMember(n *node, res *Result) {
 		m.forgetOvertaken(s)
 	}
 	m.dropPieces(n)
-	m.dropPublishFragments(n)
+	m.dropMessageFragments(n)
 	m.endConnections(n, res)
 	for _, c := range n.claimants {
 		m.disown(c)
