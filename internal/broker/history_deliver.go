@@ -6,8 +6,11 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/broker/session"
+	"github.com/foxmq/foxmq/internal/history"
 	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/replica"
+	"github.com/foxmq/foxmq/internal/util/container"
+	"github.com/foxmq/foxmq/internal/util/fair"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
@@ -101,6 +104,10 @@ func (h *historyReader) recall() error {
 		return nil
 	}
 	h.recalled = time.Now()
+	h.copied = container.Map(messages, func(p replica.Past) history.MessageID {
+		return history.MessageID{Index: p.Index, Number: p.Number}
+	})
+
 	cmd := &replica.Recall{Connection: c.number, Version: h.version, To: to, Near: near, Messages: messages}
 	if c.broker.config.Stream.Submit(c.ctx, c.streamKey, cmd, replica.Token{Owner: h}) != nil {
 		return h.notSubmitted(len(messages))
@@ -143,5 +150,19 @@ func (h *historyReader) applied(d *dispatcher, r *replica.Result) {
 	d.replay = true
 	d.effects(r, effects[own:])
 	d.replay = false
+
+	h.repeatErasure()
 	h.ordered <- len(effects) - own
+}
+
+// repeatErasure makes the nodes purge their disks again if the Recall that was just applied has a copy
+// of an erased message. On a thin link, its fragments may have been sent long after the first purge.
+func (h *historyReader) repeatErasure() {
+	if i := slices.IndexFunc(h.copied, h.store.Erased); i >= 0 {
+		b, erasure := h.client.broker, history.Erasure(h.copied[i])
+
+		// The apply goroutine must not wait for room. Submit fails only if the node or the broker stops.
+		go func() { _ = b.config.Stream.Submit(b.quit, fair.Key{}, erasure, replica.Token{}) }()
+	}
+	h.copied = nil
 }

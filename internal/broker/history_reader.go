@@ -57,6 +57,8 @@ type historyReader struct {
 	recalled time.Time     // when the last Recall, the command that queues old messages for a persistent session, was submitted
 	ordered  chan int      // capacity 1: receives the number of messages that an applied Recall has sent
 	pause    time.Duration // the pause after a Recall that did not send all its messages
+
+	copied []history.MessageID // the messages in the Recall that is being ordered
 }
 
 // startHistoryReader starts the client's history reader unless it is running. Call it on the goroutine that applies ordered commands.
@@ -79,7 +81,12 @@ func (h *historyReader) run() {
 		defer c.account().Charge(quota.PoolReaders, -1)
 	}
 	defer h.hold(0)
-	for began := time.Now(); h.awaitRoom() && h.refresh(); {
+	for began := time.Now(); h.awaitRoom(); {
+		grace := h.grace() // before refresh, which must see a request that no longer waits
+		if !h.refresh() {
+			return
+		}
+
 		var err error
 		switch {
 		case h.store == nil || !h.store.Keeps():
@@ -89,12 +96,21 @@ func (h *historyReader) run() {
 		default:
 			err = h.step()
 		}
-		if err != nil && c.persistent && time.Since(began) < unsubscribeGrace {
+		if err != nil && c.persistent && time.Since(began) < grace {
 			pace.Sleep(c.ctx, refreshInterval)
 		} else if err != nil {
 			c.disconnectReader(err)
 		}
 	}
+}
+
+// grace returns how long a persistent session that cannot be served stays connected. That is longer
+// while a request of the client waits to be ordered, since it may be the UNSUBSCRIBE.
+func (h *historyReader) grace() time.Duration {
+	if h.client.publisher.snapshots.Load() > 0 {
+		return unsubscribeGrace + h.client.broker.config.ConnectTimeout
+	}
+	return unsubscribeGrace
 }
 
 // hold sets how many bytes of the memory pool PoolHistoryBytes this reader is charged for, and reports whether its user's share allows

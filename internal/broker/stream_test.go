@@ -40,10 +40,12 @@ type fakeStream struct {
 	stalled bool
 	quorum  bool
 	slow    bool     // publishes find no room, though other commands do
-	lastKey fair.Key // of the last Submit
+	lastKey fair.Key // of the last Submit or TrySubmit
 	sealed  bool     // what waits has gone into events
 	stopped bool
 	lag     time.Duration // how long Stalled takes, as on a busy machine
+
+	slowRecalls bool // a Recall freezes the stream
 }
 
 type transaction struct {
@@ -101,9 +103,10 @@ func (s *fakeStream) Submit(ctx context.Context, from fair.Key, cmd replica.Comm
 }
 
 // TrySubmit implements broker.Stream.
-func (s *fakeStream) TrySubmit(_ fair.Key, cmd replica.Command, token replica.Token) error {
+func (s *fakeStream) TrySubmit(from fair.Key, cmd replica.Command, token replica.Token) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.lastKey = from
 	return s.add(cmd, token)
 }
 
@@ -114,6 +117,9 @@ func (s *fakeStream) add(cmd replica.Command, token replica.Token) error {
 		return errStopped
 	case len(s.waiting) >= s.bound, s.slow && publish:
 		return errFull
+	}
+	if _, recall := cmd.(*replica.Recall); recall && s.slowRecalls {
+		s.stalled = true
 	}
 	_, connect := cmd.(*replica.Connect)
 	s.waiting = append(s.waiting, transaction{cmd.Append(nil), token, connect})
