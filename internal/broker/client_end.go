@@ -157,9 +157,16 @@ func (c *client) submitEnd(publishWill bool) bool {
 	if c.endMatters {
 		token = replica.Token{Owner: c.endWaiter}
 	}
+
+	// A refused client's CONNECT may be partly sent, under another key. End must not pass it.
+	from := c.streamKey
+	if !c.served {
+		from = *c.handshake.connectKey
+	}
+
 	// Submit fails only if the node or the broker stops. In that case the node tells the cluster at its next start that all its earlier
 	// connections have ended.
-	return stream.TrySubmit(c.streamKey, cmd, token) == nil || stream.Submit(c.broker.quit, c.streamKey, cmd, token) == nil
+	return stream.TrySubmit(from, cmd, token) == nil || stream.Submit(c.broker.quit, from, cmd, token) == nil
 }
 
 // endCommand returns the End command. The connection must be closing.

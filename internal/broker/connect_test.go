@@ -357,3 +357,24 @@ func TestASecondConnectIsAProtocolError(t *testing.T) {
 		})
 	}
 }
+
+// Only commands with the same key keep their order. An End that passed a CONNECT of which some
+// fragments are sent would leave the connection open in the state machine.
+func TestTheEndOfARefusedClientFollowsItsConnect(t *testing.T) {
+	play(t, eveAndBob(), func(k *kit) {
+		k.join("c", mqtt.V5, asEve)
+		key := k.stream.lastKey
+		k.stream.freeze()
+		k.stream.seal()
+
+		connect := &mqtt.Connect{Version: mqtt.V5, ClientID: "c"}
+		asBob(connect)
+		k.dial("c", mqtt.V5).send(connect)
+		time.Sleep(20 * time.Second)
+		k.settle()
+
+		if len(k.stream.waiting) != 2 || k.stream.lastKey != key {
+			t.Errorf("%d commands wait, the last from %v, want 2 from %v", len(k.stream.waiting), k.stream.lastKey, key)
+		}
+	})
+}
