@@ -68,7 +68,7 @@ func (s symptoms) lacksProcessor(p *inspect.Processor) bool {
 	usesRation := p.Used >= (1-p.Stopped)/3
 	wanted := p.Used + p.Queued
 	switch {
-	case p.Stopped >= 0.7 && p.Used >= 0.02: // that alone delays each message
+	case p.Stopped >= 2.0/3 && p.Used >= 0.02: // that alone delays each message
 		return true
 	case !s.behind && !s.windowFull && !s.slow:
 		return false

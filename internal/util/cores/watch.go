@@ -42,7 +42,11 @@ func (w *Watch) Sleep(ctx context.Context, d time.Duration, closely bool) (t Tim
 	}
 	ok = pace.Sleep(ctx, time.Until(end))
 
-	w.late = stopped > 0 || time.Since(end) > lateProbe
+	over := time.Since(end)
+	if closely && over > lateProbe { // no probe covers that time
+		stopped += over
+	}
+	w.late = stopped > 0 || over > lateProbe
 	w.times.Stopped += stopped
 	w.times.Used = Used()
 	return w.times, ok
@@ -54,7 +58,7 @@ func (w *Watch) WokeLate() bool { return w.late }
 // probe estimates for how long the process cannot run before end. No counter of the system covers
 // all causes, so it tries to wake at fixed moments, and counts those that it misses.
 func probe(end time.Time, sleep func(time.Duration) bool) (stopped time.Duration) {
-	for at := time.Now().Add(probeEvery); at.Before(end); at = at.Add(probeEvery) {
+	for at := time.Now().Add(probeEvery / 2); at.Before(end); at = at.Add(probeEvery) {
 		if !sleep(time.Until(at)) {
 			break
 		}
