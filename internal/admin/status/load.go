@@ -87,7 +87,7 @@ func (w readings) processor() *inspect.Processor {
 		Seconds: now.Used.Seconds(),
 		Used:    w.perSecond((now.Used - before.Used).Seconds()),
 		Queued:  w.perSecond((now.Queued - before.Queued).Seconds()),
-		Stopped: min(1, w.perSecond((now.Stopped-before.Stopped).Seconds())),
+		Stopped: min(1, w.perSecond((now.Stopped - before.Stopped).Seconds())),
 	}
 }
 
