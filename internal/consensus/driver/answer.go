@@ -16,7 +16,7 @@ import (
 func (d *Driver) answer(peer int, m *event.Message) {
 	unknown := d.unknownChains(peer, m.Tips)
 	list := d.eventsToAnswer(peer, m)
-	limit := min(cmp.Or(m.Limit, event.MaxMessage), d.limits.MessageBytes)
+	limit := min(cmp.Or(m.Limit, event.MaxMessage), d.limits.MessageBytes, event.MaxReplyParents*parentSize)
 	part := d.fitMessage(list, limit)
 	if len(part) < len(list) && (mayHaveSome(m.Tips, unknown, part) || part[0].handed.has(peer)) {
 		slices.SortFunc(list, d.byNeed)

@@ -21,6 +21,8 @@ type cluster struct {
 	mail   []letter // under way, in the order in which it arrives
 	taken  int      // events inserted, by all nodes
 
+	route func(*letter) bool // if not nil, it may change a letter, or drop it by returning false
+
 	ordered []int            // by node: transactions
 	stale   [][]*event.Event // by node
 }
@@ -107,6 +109,9 @@ func (c *cluster) handleReady(i int) {
 
 // post sends a message, which arrives at its time or, with jitter, later.
 func (c *cluster) post(l letter) {
+	if c.route != nil && !c.route(&l) {
+		return
+	}
 	if c.jitter != nil {
 		l.at += c.jitter.Int64N(3 * c.delay)
 	}

@@ -52,6 +52,7 @@ type peer struct {
 type connection struct {
 	link     Link
 	received meter
+	heardAt  int64 // when received last grew, in the driver's own time
 	late     lateness
 	request  request
 	passed   uint64 // the peer's own events up to this sequence number have arrived, or will not come unasked

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // Link is what the transport has measured of the connection to a peer. It is zero if there is none.
@@ -63,13 +64,15 @@ func scale(bytes, wanted, taken int64) int64 { return bytes * (wanted / 1e3) / m
 
 // downlink is what this node knows about the way from all its peers to itself.
 type downlink struct {
-	queue    int64 // ns that data waits on that way
-	received meter
-	rate     int64 // bytes per second
-	peak     int64 // the highest recent rate
-	peakAt   int64 // when it was measured; this and the following times are in the driver's own time
-	busyTill int64 // until when a peer is assumed to send as fast as this node can receive
-	slowAt   int64 // when a slow message was last seen to arrive on a busy link
+	queue     int64 // ns that data waits on that way
+	received  meter
+	rate      int64 // bytes per second
+	peak      int64 // the highest recent rate
+	peakAt    int64 // when it was measured; this and the following times are in the driver's own time
+	busyTill  int64 // until when a peer is assumed to send as fast as this node can receive
+	busyQueue int64 // the longest queue since the link became busy
+	fullTill  int64 // until when peak counts as all that this node can take
+	slowAt    int64 // when a slow message was last seen to arrive on a busy link
 }
 
 // readLinks takes the transport's current measurements.
@@ -87,7 +90,10 @@ func (d *Driver) readLinks() {
 			continue
 		}
 		p.link = d.cfg.Link(i)
-		if p.link.Reading > flightQueue && p.link.Received > p.received.total { // its confirmations wait behind that
+		if p.link.Received > p.received.total {
+			p.heardAt = d.time
+		}
+		if p.link.Reading > flightQueue && p.heardAt == d.time { // its confirmations wait behind that
 			d.measureLateness(i, p.late.has)
 		}
 		total += p.link.Received - min(p.received.total, p.link.Received)
@@ -109,18 +115,42 @@ func (d *Driver) readLinks() {
 	if l.rate >= l.peak || d.time >= l.peakAt+peakKept || d.busy() {
 		l.peak, l.peakAt = l.rate, d.time
 	}
+	if d.strained() {
+		l.fullTill = d.time + peakKept
+	}
+}
+
+// strained reports whether this node's link or processor limits how much it receives.
+func (d *Driver) strained() bool {
+	unread := container.Count(d.peers, func(p peer) bool { return p.link.Reading > 0 })
+	gainsSlowly := d.behindAt > 0 && d.decidedAt > d.behindAt+stallTimeout && d.time < d.decidedAt+stallTimeout
+	return d.busy() || d.downlink.queue > usualLateness || unread > d.faults || gainsSlowly
+}
+
+// capacity returns how many bytes per second this node can receive, or 0 if it has met no limit.
+func (d *Driver) capacity() int {
+	if d.time >= d.downlink.fullTill {
+		return 0
+	}
+	return int(min(d.downlink.peak, event.MaxCapacity))
 }
 
 // noteBusy records whether a peer has more to send than this node's link carries: it is in the middle
 // of a message, and its bytes queue up. A peer that only sends slowly causes no queue.
 func (d *Driver) noteBusy() {
 	l := &d.downlink
+	if !d.busy() {
+		l.busyQueue = 0
+	}
+
 	for i := range d.peers {
 		p := &d.peers[i]
 		queued := scale(p.received.recent(d.time), l.queue, 1e9)
-		if p.link.Reading == 0 || queued < leastQueued {
+		if p.link.Reading == 0 || p.heardAt < d.time || queued < leastQueued {
 			continue
 		}
+
+		l.busyQueue = max(l.busyQueue, l.queue)
 
 		// The queue empties for a moment whenever the sender's QUIC backs off.
 		l.busyTill = max(l.busyTill, d.time+min(8*l.queue+p.link.Reading, 2*rateSpan))
@@ -159,7 +189,7 @@ func (d *Driver) tipsFor(peer int) *event.Message {
 	return &event.Message{
 		Tips:     d.window.allTips(),
 		Boot:     !d.boot.active,
-		Capacity: int(min(d.downlink.peak, event.MaxCapacity)),
+		Capacity: d.capacity(),
 		NoPush:   crowded && d.mustCatchUp(),
 	}
 }

@@ -38,6 +38,7 @@ func (d *Driver) receiveOutline(from int, e *event.Event) {
 		d.dropped++
 		return
 	}
+	p.reached = max(p.reached, e.BirthRound)
 	d.notePassed(from, e.Creator, e.Seq)
 	if d.has(e.ID()) {
 		d.dropResigned(e)

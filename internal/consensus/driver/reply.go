@@ -52,7 +52,7 @@ func (d *Driver) ask(peer int, ids []event.ID, landmarks []event.Tip) {
 	p.request.open, p.request.at = true, d.time
 	p.nextRequest = d.time + silence
 	p.asked++
-	d.wants.askedPeer, d.wants.askedAt = peer, d.time
+	d.wants.askedPeer = peer
 }
 
 // closeRequest stops waiting for the reply to a request that has brought no event.
@@ -64,11 +64,13 @@ func (d *Driver) closeRequest(peer int) {
 }
 
 // mayAsk reports whether a request for an event can be sent to the peer now. A reply of the event's
-// creator would arrive after its push.
+// creator would arrive after its push, so another peer is tried first. No more than that, since whoever
+// reported the event may have lied about its creator.
 func (d *Driver) mayAsk(peer int, w *want) bool {
 	p := &d.peers[peer]
 	pushes := p.link.Replies && peer == w.Creator && d.awaitsPush(w)
-	return p.connected && d.time >= p.nextRequest && !pushes
+	first := w.asked == 0 && d.time < w.due+stallTimeout
+	return p.connected && d.time >= p.nextRequest && (!pushes || !first)
 }
 
 // recordAnswered allows requests to the peer again if its message answers one. It reports whether the
@@ -77,7 +79,7 @@ func (d *Driver) recordAnswered(from int, m *event.Message) (mayGoOn bool) {
 	p := &d.peers[from]
 	if p.link.Replies {
 		if m.Reply && p.request.open {
-			d.recordReply(from, container.Sum(m.Events, sizeOf))
+			d.recordReply(from, container.Sum(m.Events, d.sizeIfNew))
 		}
 		return m.Reply
 	}
@@ -94,7 +96,14 @@ func (d *Driver) recordAnswered(from int, m *event.Message) (mayGoOn bool) {
 	return long
 }
 
-// recordReply measures a reply of so many bytes, and decides when the peer may be asked again.
+func (d *Driver) sizeIfNew(e *event.Event) int {
+	if d.has(e.ID()) {
+		return 0
+	}
+	return sizeOf(e)
+}
+
+// recordReply measures a reply with so many new bytes, and decides when the peer may be asked again.
 func (d *Driver) recordReply(from, bytes int) {
 	p := &d.peers[from]
 	r := &p.request
@@ -111,7 +120,7 @@ func (d *Driver) recordReply(from, bytes int) {
 	}
 
 	for other := range d.peers {
-		if took > replyTime/2 && d.replyLimit(other) >= slowerFactor*d.replyLimit(from) {
+		if took > allowed && d.replyLimit(other) >= slowerFactor*d.replyLimit(from) {
 			p.nextRequest = d.time + maxAskTimeout
 		}
 	}

@@ -23,6 +23,8 @@ const (
 	// maxSilence bounds, in ns, the pause in requests to a peer that does not answer; only a long network delay makes the pause longer. Such a
 	// peer may be correct: faulty members may have invented all events that were requested from it.
 	maxSilence = 500e6
+	// bytesPerWant is for how many bytes of its reply a request names one event of each reporter.
+	bytesPerWant = 1 << 10
 	// farRounds is by how many rounds a node must be behind to limit the number of peers that it asks at a time.
 	farRounds = 64
 )
@@ -47,7 +49,6 @@ type wants struct {
 
 	heavyTill int64 // until when requests wait for large events in transit; see heavyPayload
 	askedPeer int   // who got the last request
-	askedAt   int64 // and when
 }
 
 // want schedules a request for an event, to the given peer first. The request is delayed a little, because the event may
@@ -136,12 +137,12 @@ func (d *Driver) sendRequests() {
 		d.wants.due = d.time + busyCheck
 		return
 	}
-	askable, reading := d.askablePeers(), d.reading()
+	askable, reading := d.askablePeers(), d.reading() || d.busy()
 	if askable <= 0 {
 		d.wants.due = d.nextRequestTime()
 		return
 	}
-	due, late := make([][]event.ID, len(d.peers)), false
+	due, late := make([]batch, len(d.peers)), false
 	d.wants.due = never
 	d.wants.list = slices.DeleteFunc(d.wants.list, func(w *want) bool {
 		if w.due <= d.time {
@@ -172,12 +173,12 @@ func (d *Driver) sendRequests() {
 		return false
 	})
 	var landmarks []event.Tip // computed once for all requests
-	for p, ids := range due {
-		if len(ids) > 0 {
+	for p, b := range due {
+		if len(b.ids) > 0 {
 			if landmarks == nil {
 				landmarks = d.window.landmarks()
 			}
-			d.ask(p, ids, landmarks)
+			d.ask(p, b.ids, landmarks)
 		}
 	}
 	if late {
@@ -223,17 +224,39 @@ func (d *Driver) waitsForReporter(w *want) bool {
 	return first && p.connected && d.time < p.nextRequest && d.time < w.due+maxSilence
 }
 
+// batch collects the events of one request.
+type batch struct {
+	ids      []event.ID
+	reported map[int]int // how many of them each peer has reported
+}
+
+func (b *batch) add(w *want) {
+	if b.reported == nil {
+		b.reported = map[int]int{}
+	}
+	b.ids = append(b.ids, w.ID)
+	b.reported[w.from]++
+}
+
+// hasRoom reports whether a request to a peer can name one more event. A request that named all missing
+// events could be larger than its reply. Each reporter has its own share, since one may invent events.
+func (d *Driver) hasRoom(b *batch, peer int, w *want) bool {
+	limited := d.peers[peer].link.Replies
+	return len(b.ids) < event.MaxMessageIDs && (!limited || b.reported[w.from] < d.replyLimit(peer)/bytesPerWant)
+}
+
 // assignRequest adds w to the request for the next peer, in rotation, that may be asked, and reports whether there is such a peer. It
 // avoids the peer that was asked last, unless there is no other. At most askable peers get a request.
-func (d *Driver) assignRequest(w *want, due [][]event.ID, askable int) bool {
-	askable -= container.Count(due, func(ids []event.ID) bool { return len(ids) > 0 })
+func (d *Driver) assignRequest(w *want, due []batch, askable int) bool {
+	askable -= container.Count(due, func(b batch) bool { return len(b.ids) > 0 })
 	for range d.peers {
 		w.next %= len(d.peers)
 		to := w.next
 		w.next++
-		room := len(due[to]) < event.MaxMessageIDs && (len(due[to]) > 0 || askable > 0)
-		if d.mayAsk(to, w) && room && (to != w.last || d.connectedPeers() == 1) {
-			due[to] = append(due[to], w.ID)
+		room := d.hasRoom(&due[to], to, w) && (len(due[to].ids) > 0 || askable > 0)
+		helped := w.asked == 0 && d.peers[to].link.Replies // see requestRest
+		if d.mayAsk(to, w) && room && (to != w.last || helped || d.connectedPeers() == 1) {
+			due[to].add(w)
 			w.last = to
 			w.due = d.time + d.requestTimeout(to, w.asked)
 			w.asked++

@@ -47,9 +47,9 @@ func (d *Driver) requestTime(w *want) int64 {
 }
 
 const (
-	// busyBytes is for how many received bytes a busy link postpones requests. A reply has at most one
-	// large event, so what arrives twice is a small part of that.
-	busyBytes = 8 << 20
+	// A busy link postpones a request while it carries busyBytes, but at most for busyQueues times the
+	// delay in its queue. A faulty peer can so make little of the short delays that any network has.
+	busyBytes, busyQueues = 8 << 20, 256
 	// busyCheck is after how many ns postponed requests are looked at again.
 	busyCheck = 20e6
 )
@@ -76,15 +76,25 @@ func (d *Driver) mayBeInTransit(w *want) bool {
 // transitEnd returns until when something that was expected at the given time may still be on its way.
 // The argument reading says that a message is arriving, which may be the expected one.
 func (d *Driver) transitEnd(expected int64, reading bool) int64 {
-	l := &d.downlink
-	end := expected + 2*l.queue
+	end := expected + 2*d.downlink.queue
 	if reading {
-		end += maxTransit
-	}
-	if d.busy() {
-		end = max(end, max(expected, d.wants.askedAt)+min(busyBytes*1e9/max(1, l.rate), longestExcuse))
+		end += maxTransit + d.busyTransit()
 	}
 	return end
+}
+
+// busyTransit returns by how many ns a busy link may delay an event.
+func (d *Driver) busyTransit() int64 {
+	if !d.busy() {
+		return 0
+	}
+
+	l := &d.downlink
+	most := int64(longestExcuse)
+	if d.boot.active && !d.peersAhead(1) { // the others may be waiting for this node
+		most = stallTimeout
+	}
+	return min(busyBytes*1e9/max(1, l.rate), busyQueues*l.busyQueue, most)
 }
 
 // reading reports whether a message is arriving that may be slow because of this node's link.

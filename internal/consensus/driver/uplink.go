@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
@@ -24,6 +25,8 @@ const (
 	flightKept = 10e9
 	// eventsInFlight is into how many events the limit is divided, so that the link does not run empty.
 	eventsInFlight = 3
+	// A probe has probePayload bytes, and there is at most one in probeEvery ns.
+	probePayload, probeEvery = 1 << 10, 3e9
 	// maxFlights bounds the flights that are remembered.
 	maxFlights = 4096
 	// maxBlockedInterval bounds the interval, in ns, between own events that queue up behind overdue ones.
@@ -35,7 +38,8 @@ type flight struct {
 	seq    uint64
 	at     int64 // when it was made, in the driver's own time
 	bytes  int
-	queued int // the bytes in flight at that time, its own included
+	queued int  // the bytes in flight at that time, its own included
+	alone  bool // it is as small as possible, and nothing else was in flight
 }
 
 // uplink is what this node knows about the way from itself to a quorum.
@@ -45,28 +49,30 @@ type uplink struct {
 	limit   int   // on those bytes
 	limitAt int64 // when the limit was last measured, in the driver's own time
 	small   int64 // how many ns a flight takes if little else is in flight; 0: unknown
+	smallAt int64 // when that was last measured
+	probing bool  // it is being measured
 	fullFor int64 // total ns for which the limit was reached
 }
 
-func (u *uplink) full() bool { return u.bytes >= u.limit }
+func (u *uplink) full() bool { return u.bytes >= u.limit || u.probing && u.bytes > 0 }
 
 // allowed returns how many ns a flight may take.
 func (u *uplink) allowed() int64 { return u.small + u.small/2 + flightQueue }
 
 // land adapts the limit to the time that a flight has taken.
 //
-// If flights are slow for another reason than their size, such as a slow disk, the limit falls until
-// small flights are measured. These are slow too, which allows more time, and the limit rises again.
-// Time in the network's queue does not count for that, or a queue would justify a longer one.
-func (u *uplink) land(f flight, now, queue int64) {
+// A flight may be slow for another reason than its size, such as a slow disk or a longer route. So from
+// time to time a slow flight is followed by a probe: one small event, with nothing else in flight.
+func (u *uplink) land(f flight, now int64) {
 	took := now - f.at
-	switch small := min(max(1, took-queue), 2*maxDelay); {
-	case u.small == 0:
-		u.small = small
-	case f.queued <= leastInFlight, small < u.small:
-		u.small += (small - u.small) / 4
-	case queue > usualLateness:
-		u.small -= u.small / 32
+	switch small := min(took, 2*maxDelay); {
+	case f.alone || u.small == 0:
+		u.small = (cmp.Or(u.small, small) + small) / 2
+		u.smallAt, u.probing = now, false
+	case small < u.small:
+		u.small += (small - u.small) / 8
+	case took > u.allowed() && now >= u.smallAt+probeEvery:
+		u.probing = true
 	}
 
 	u.shrinkFor(f, now)
@@ -121,6 +127,9 @@ func (d *Driver) payloadLimit() int {
 	if d.quorum == 1 {
 		return d.policy.MaxPayload
 	}
+	if d.uplink.probing {
+		return min(probePayload, d.policy.MaxPayload)
+	}
 	return min(d.uplink.limit/eventsInFlight, d.policy.MaxPayload)
 }
 
@@ -131,8 +140,9 @@ func (d *Driver) launch(e *event.Event) {
 		return
 	}
 
+	alone := u.bytes == 0 && (u.probing || len(e.Payload) <= probePayload)
 	u.bytes += len(e.Payload)
-	u.flights.Push(flight{seq: e.Seq, at: d.time, bytes: len(e.Payload), queued: u.bytes})
+	u.flights.Push(flight{seq: e.Seq, at: d.time, bytes: len(e.Payload), queued: u.bytes, alone: alone})
 }
 
 // confirmFlights records that a peer has the own events up to this sequence number, and ends the
@@ -149,7 +159,7 @@ func (d *Driver) confirmFlights(from int, own uint64) {
 		f := *u.flights.First()
 		u.flights.Pop()
 		u.bytes -= f.bytes
-		u.land(f, d.time, d.downlink.queue)
+		u.land(f, d.time)
 	}
 }
 

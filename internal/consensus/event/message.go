@@ -12,6 +12,7 @@ const (
 	MaxMessageIDs    = 4096
 	MaxMessageVotes  = 256
 	MaxReplyEvents   = 1024
+	MaxReplyParents  = 1 << 16 // of all its events; each takes one byte on the wire, but 56 in memory
 	MaxCapacity      = 1 << 30 // bytes per second
 )
 

@@ -8,8 +8,9 @@ import "encoding/binary"
 
 // packer writes or reads the events of one reply.
 type packer struct {
-	events []*Event   // those so far
-	places map[ID]int // their indexes
+	events  []*Event   // those so far
+	places  map[ID]int // their indexes
+	parents int        // how many they have together
 }
 
 func newPacker() *packer { return &packer{places: map[ID]int{}} }
@@ -17,6 +18,7 @@ func newPacker() *packer { return &packer{places: map[ID]int{}} }
 func (p *packer) add(e *Event) {
 	p.places[e.id] = len(p.events)
 	p.events = append(p.events, e)
+	p.parents += len(e.Parents)
 }
 
 // distance returns how many events ago a parent came, or 0 if it has to be spelled out. A faulty creator
@@ -58,7 +60,10 @@ func (p *packer) appendParent(dst []byte, parent *Parent) []byte {
 func (p *packer) decode(b []byte, domain Domain) (*Event, []byte, error) {
 	d := newDecoder(b)
 	e := &Event{Creator: d.member(), Seq: d.Uvarint(), BirthRound: d.Uvarint()}
-	d.Each(MaxMembers, func() { e.Parents = append(e.Parents, p.decodeParent(&d)) })
+	e.Parents = make([]Parent, d.count(uint64(min(MaxMembers, MaxReplyParents-p.parents))))
+	for i := range e.Parents {
+		e.Parents[i] = p.decodeParent(&d)
+	}
 	e.Time = int64(binary.BigEndian.Uint64(d.Fixed(8)))
 	e.Coin = d.Byte()
 	e.Signature = Signature(d.Fixed(len(e.Signature)))
