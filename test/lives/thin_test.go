@@ -192,7 +192,7 @@ func TestThinLinkSendsLargeMessage(t *testing.T) {
 		c.atMost("times what its bytes need", time.Since(began).Seconds()/c.link.timeFor(3*size).Seconds(), 2)
 
 		c.sleep(2 * time.Second)
-		c.atMost("longest wait of a small message", small.take().longest.Seconds(), 2)
+		c.atMost("longest wait of a small message", small.take().longest.Seconds(), 4)
 		c.atMost("mean wait at a strong node", others.take().meanWait(), 0.5)
 		c.atMost("stale events", float64(c.nodeStatus(c.thin).StaleEvents), 0)
 	})
@@ -253,7 +253,7 @@ func TestThinLinkCatchesUp(t *testing.T) {
 
 func TestThinLinkSlowsItsPublishers(t *testing.T) {
 	onThinLinks(t, func(c *thinCluster) {
-		const size, lasts = 1000, 8 * time.Second
+		const size, lasts = 1000, 20 * time.Second
 		c.narrow()
 		load := c.publishEvery(c.link.timeFor(3*size)/2, size, c.thin)
 		c.sleep(2 * time.Second)

@@ -25,8 +25,10 @@ const (
 	flightKept = 10e9
 	// eventsInFlight is into how many events the limit is divided, so that the link does not run empty.
 	eventsInFlight = 3
-	// A probe has probePayload bytes, and there is at most one in probeEvery ns.
-	probePayload, probeEvery = 1 << 10, 3e9
+	// A probe has probePayload bytes. If it is quick, there is no other for probeEvery ns.
+	probePayload, probeEvery = 1 << 10, 10e9
+	// longestSmallFlight bounds a single measurement, in ns, since it may span a time without a quorum.
+	longestSmallFlight = 2e9
 	// maxFlights bounds the flights that are remembered.
 	maxFlights = 4096
 	// maxBlockedInterval bounds the interval, in ns, between own events that queue up behind overdue ones.
@@ -49,8 +51,8 @@ type uplink struct {
 	limit   int   // on those bytes
 	limitAt int64 // when the limit was last measured, in the driver's own time
 	small   int64 // how many ns a flight takes if little else is in flight; 0: unknown
-	smallAt int64 // when that was last measured
-	probing bool  // it is being measured
+	probeAt int64 // when a probe may measure that again
+	probing bool  // a probe is due or in flight
 	fullFor int64 // total ns for which the limit was reached
 }
 
@@ -61,24 +63,33 @@ func (u *uplink) allowed() int64 { return u.small + u.small/2 + flightQueue }
 
 // land adapts the limit to the time that a flight has taken.
 //
-// A flight may be slow for another reason than its size, such as a slow disk or a longer route. So from
-// time to time a slow flight is followed by a probe: one small event, with nothing else in flight.
+// Flights may be slow for another reason than their size, such as a slow disk or a longer route. So if
+// the limit has fallen to its lowest, a probe follows: one small event, with nothing else in flight.
 func (u *uplink) land(f flight, now int64) {
 	took := now - f.at
-	switch small := min(took, 2*maxDelay); {
-	case f.alone || u.small == 0:
-		u.small = (cmp.Or(u.small, small) + small) / 2
-		u.smallAt, u.probing = now, false
-	case small < u.small:
-		u.small += (small - u.small) / 8
-	case took > u.allowed() && now >= u.smallAt+probeEvery:
-		u.probing = true
+	if f.alone && u.probing {
+		u.probing = false
+		if took <= u.allowed() { // it is the size
+			u.probeAt = now + probeEvery
+		}
 	}
 
-	u.shrinkFor(f, now)
-	fits := min(u.fits(f, now), flightGrowth*int64(f.queued), mostInFlight)
-	if took <= u.allowed() && int(fits) >= u.limit/2 {
-		u.limit, u.limitAt = max(u.limit, int(fits)), now
+	switch small := min(took, longestSmallFlight); {
+	case f.alone || u.small == 0:
+		u.small = (cmp.Or(u.small, small) + small) / 2
+	case small < u.small:
+		u.small += (small - u.small) / 8
+	}
+
+	if took > u.allowed() {
+		u.shrinkFor(f, now)
+		u.probing = u.probing || !f.alone && u.limit == leastInFlight && now >= u.probeAt
+		return
+	}
+
+	fits := int(min(u.fits(f, now), flightGrowth*int64(f.queued), mostInFlight))
+	if fits >= u.limit/2 {
+		u.limit, u.limitAt = max(u.limit, fits), now
 	}
 }
 
