@@ -79,7 +79,7 @@ func (d *Driver) recordAnswered(from int, m *event.Message) (mayGoOn bool) {
 	p := &d.peers[from]
 	if p.link.Replies {
 		if m.Reply && p.request.open {
-			d.recordReply(from, container.Sum(m.Events, d.sizeIfNew))
+			d.recordReply(from, m.Events)
 		}
 		return m.Reply
 	}
@@ -103,8 +103,9 @@ func (d *Driver) sizeIfNew(e *event.Event) int {
 	return sizeOf(e)
 }
 
-// recordReply measures a reply with so many new bytes, and decides when the peer may be asked again.
-func (d *Driver) recordReply(from, bytes int) {
+// recordReply measures a reply, and decides when the peer may be asked again.
+func (d *Driver) recordReply(from int, events []*event.Event) {
+	bytes := container.Sum(events, d.sizeIfNew)
 	p := &d.peers[from]
 	r := &p.request
 	took, allowed := d.time-r.at, replyTime+2*d.roundTrip(from)
@@ -113,7 +114,7 @@ func (d *Driver) recordReply(from, bytes int) {
 		r.limit, r.limitAt = fits, d.time
 	}
 
-	if bytes > 0 {
+	if len(events) > 0 {
 		d.allowRequests(from)
 	} else { // faulty members may have invented the events, and can invent more
 		d.closeRequest(from)
