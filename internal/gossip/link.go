@@ -34,6 +34,7 @@ type link struct {
 	generation uint64 // the dialler's connection counter, from its hello
 	dialler    int    // 0 if this node dialled; else peer.rank, which is negative if the peer sorts before this node
 
+	spreader     spreader
 	readingSince atomic.Int64 // when the current message began to arrive, in ns after since; 0: there is none
 }
 

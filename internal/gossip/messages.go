@@ -220,7 +220,7 @@ func (p *peer) write(l *link, messages []*outgoing, buffer *[]byte) error {
 		}
 		count++
 	}
-	n, err := l.stream.Write(joined)
+	n, err := l.write(joined)
 	p.bytesOut.Add(uint64(n))
 	if err == nil {
 		p.messagesOut.Add(count)

@@ -64,7 +64,7 @@ func (p *peer) writeLong(l *link, o *outgoing) error {
 	}
 	binary.BigEndian.PutUint32(parts[0], uint32(length))
 	for _, part := range parts {
-		n, err := l.stream.Write(part)
+		n, err := l.write(part)
 		if p.bytesOut.Add(uint64(n)); err != nil {
 			return err
 		}

@@ -1,0 +1,61 @@
+package gossip
+
+import (
+	"time"
+
+	"github.com/quic-go/quic-go"
+
+	"github.com/foxmq/foxmq/internal/util/pace"
+)
+
+// quic-go sends up to ten packets at once, however slow the path. A thin link's buffer may hold only
+// three, so each burst loses packets, and the connection gets a fraction of the link. On a slow
+// connection that loses packets, long messages are therefore spread over the round trip.
+const (
+	// spreadStep is how many bytes are written at once. They fit into one packet on most paths.
+	spreadStep = 1400
+	// leastSpread is the shortest time between two steps. A connection that is faster needs none.
+	leastSpread = 2 * time.Millisecond
+	// spreadFor is for how long after a loss messages are spread.
+	spreadFor = time.Minute
+)
+
+// spreader is the state of that for one link. Only the link's sending goroutine uses it.
+type spreader struct {
+	lost  uint64    // bytes, at the last step
+	until time.Time // when spreading ends
+	next  time.Time // when the next step is due
+}
+
+// step returns how many of the wanted bytes to write next, and how long to wait before that.
+func (p *spreader) step(now time.Time, s quic.ConnectionStats, wanted int) (bytes int, pause time.Duration) {
+	if s.BytesLost > p.lost {
+		p.until = now.Add(spreadFor)
+	}
+	p.lost = s.BytesLost
+
+	// A quarter faster than the congestion window, which grows only while it is used up.
+	gap := s.SmoothedRTT * spreadStep / time.Duration(max(1, s.CongestionWindow*5/4))
+	if gap < leastSpread || now.After(p.until) {
+		return wanted, 0
+	}
+
+	bytes = min(wanted, spreadStep)
+	pause = max(p.next.Sub(now), -leastSpread) // a late timer must not lower the rate
+	p.next = now.Add(pause + gap*time.Duration(bytes)/spreadStep)
+	return bytes, pause
+}
+
+// write writes to the link's stream of messages.
+func (l *link) write(b []byte) (written int, err error) {
+	for written < len(b) && err == nil {
+		bytes, pause := l.spreader.step(time.Now(), l.conn.ConnectionStats(), len(b)-written)
+		if pause > 0 {
+			pace.Sleep(l.conn.Context(), pause) // if the connection ends, the write fails
+		}
+
+		bytes, err = l.stream.Write(b[written : written+bytes])
+		written += bytes
+	}
+	return written, err
+}
