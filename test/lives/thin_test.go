@@ -14,7 +14,7 @@ import (
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
-var allLinks = flag.Bool("all-links", false, "run the tests of thin links with many rates, buffers and delays")
+var allLinks = flag.Bool("all-links", false, "log the figures of thin links for many rates, buffers and delays")
 
 // thinCluster is a cluster of four whose last node is to get a thin link.
 type thinCluster struct {
@@ -92,10 +92,10 @@ func (c *thinCluster) handed() (bytes float64) {
 	return bytes
 }
 
-// atMost logs a figure, and fails the test if it is above a limit.
+// atMost logs a figure, and fails the test if it is above a limit. The limits are for the usual link.
 func (c *thinCluster) atMost(what string, got, limit float64) {
 	c.t.Helper()
-	if got > limit {
+	if got > limit && !*allLinks {
 		c.t.Errorf("%s: %.2f, above %.2f", what, got, limit)
 	} else {
 		c.t.Logf("%s: %.2f", what, got)

@@ -46,6 +46,15 @@ func (c *cluster) tell(from, to int, m *event.Message) {
 	c.handleReady(to)
 }
 
+// handed returns how many bytes a node has been sent on request.
+func (c *cluster) handed(to int) (bytes uint64) {
+	for _, n := range c.nodes {
+		all, _ := n.Handed(to)
+		bytes += all
+	}
+	return bytes
+}
+
 func (c *cluster) disconnect(i int) {
 	c.cut[i] = true
 	for p, n := range c.nodes {
@@ -155,14 +164,27 @@ func TestCatchingUpWithUnequalPeers(t *testing.T) {
 		c.connect(3)
 		c.run(3e9)
 
-		handed := uint64(0)
-		for _, n := range c.nodes[:3] {
-			all, _ := n.Handed(3)
-			handed += all
-		}
+		handed := c.handed(3)
 		if c.ordered[3] != c.ordered[0] || handed > 9e6 {
 			t.Errorf("%s: %d of %d transactions, and %d bytes for 8 MB", name, c.ordered[3], c.ordered[0], handed)
 		}
+	}
+}
+
+// A node that has just started has measured no delay of its own.
+func TestADistantNodeFetchesEventsOnce(t *testing.T) {
+	c, load := startLinked(t, 1000)
+	c.disconnect(3)
+	c.offer(load, 10, 2e9)
+	c.run(1e9)
+
+	c.delay = 120 * ms
+	c.nodes[3].cfg.Link = func(int) Link { return Link{RoundTrip: 2 * c.delay, Replies: true} }
+	c.connect(3)
+	c.run(10e9)
+
+	if c.ordered[3] != c.ordered[0] || c.handed(3) > 2.7e6 {
+		t.Errorf("%d of %d transactions, and %d bytes for 2.6 MB", c.ordered[3], c.ordered[0], c.handed(3))
 	}
 }
 

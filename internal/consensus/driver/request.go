@@ -212,7 +212,8 @@ func (d *Driver) nextRequestTime() int64 {
 
 // requestTimeout returns how many ns to wait for the peer's answer. The argument asked counts the requests that it has not answered.
 func (d *Driver) requestTimeout(peer, asked int) int64 {
-	timeout := max(int64(minAskTimeout), 8*d.peers[peer].delay)
+	// A node that catches up makes no events, so it has not measured the delay.
+	timeout := max(int64(minAskTimeout), 8*d.peers[peer].delay, 4*d.roundTrip(peer))
 	return min(timeout<<min(asked, 8), maxAskTimeout)
 }
 

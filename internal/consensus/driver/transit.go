@@ -124,8 +124,8 @@ func (d *Driver) awaitsReply() bool {
 	}
 
 	takes := min(d.requestTimeout(d.wants.askedPeer, 0), 2*replyTime)
-	if reading && d.catchesUp() {
-		takes = 2 * replyTime
+	if d.catchesUp() && (reading || d.capacity() > 0) {
+		takes += 2 * replyTime
 	}
 	return d.asksOneAtATime() && d.time < d.transitEnd(p.request.at+takes, reading)
 }
