@@ -69,7 +69,8 @@ type repeater struct {
 	bytesLost      uint64 // at the last update; QUIC's count of lost packets would include ECN's marks of congestion
 	bytesSent      uint64 // at the last loss that was counted
 
-	began time.Time // when repeating began
+	began  time.Time // when repeating began
+	proven bool      // since then, the copies have halved the losses of a whole sample
 }
 
 // update takes the connection's current statistics.
@@ -86,11 +87,14 @@ func (r *repeater) update(now time.Time, s quic.ConnectionStats) {
 
 	sent, sampled := s.PacketsSent, s.PacketsSent-r.firstPacket
 	lossy := r.losses >= sampleLosses
-	// A small buffer is full too briefly to raise the average, but it is full when it drops a packet.
 	longest := s.MinRTT + queueDelay + min(s.MinRTT, queueDelay)
-	queueing := s.SmoothedRTT > longest || lost && s.LatestRTT > longest
-	useless := r.on && lossy && sampled/r.losses < 2*r.packetsPerLoss
-	if queueing || useless {
+	queueing := s.SmoothedRTT > longest
+	useless := r.on && lossy && sampled/r.losses < r.leastPacketsPerLoss()
+
+	// A small buffer is full too briefly to raise the average, but it is full when it drops a packet.
+	// Chance also gives this sign on a radio link, so it stops the copies only briefly.
+	overflow := lost && s.LatestRTT > longest
+	if queueing || useless || overflow {
 		r.untilPacket = max(r.untilPacket, sent+fullPackets)
 		r.all.add(now, r)
 	}
@@ -99,19 +103,33 @@ func (r *repeater) update(now time.Time, s quic.ConnectionStats) {
 	case r.on && (queueing || useless): // congestion, which copies make worse
 		r.on = false
 		r.untilPacket = sent + repeatPackets
+	case r.on && overflow:
+		r.on = false
+		r.untilPacket = sent + fullPackets
 	case r.on && (sent >= r.untilPacket || now.Sub(r.began) > repeatFor || r.all.several(now)):
 		r.on = false
 		r.untilPacket = sent
 	case r.on && r.losses >= 2*sampleLosses: // a new sample, or a good past would hide new congestion
+		r.proven = true
 	case r.on || sampled <= samplePackets && !lossy: // the sample goes on
 		return
 	case sampled <= samplePackets && sent >= r.untilPacket && !r.all.several(now):
 		r.on = true
 		r.began = now
+		r.proven = false
 		r.untilPacket = sent + repeatPackets
 		r.packetsPerLoss = sampled / (sampleLosses - 1) // the sample spans the gaps between its losses
 	}
 	r.firstPacket, r.losses = sent, 0
+}
+
+// leastPacketsPerLoss returns how rare losses must be for the copies to go on. They must halve the
+// losses at first. Later samples need less, or one of the many would fail by chance.
+func (r *repeater) leastPacketsPerLoss() uint64 {
+	if r.proven {
+		return r.packetsPerLoss
+	}
+	return 2 * r.packetsPerLoss
 }
 
 // fullLinks notices when two links are congested at once. The bottleneck is then likely this node's

@@ -135,6 +135,17 @@ func TestCopiesDoNotAddToCongestion(t *testing.T) {
 
 // Chance makes copies look useless now and then. That must not stop them on all links for long.
 func TestRadioLinksKeepTheirCopies(t *testing.T) {
+	if share := repeatedOnRadio(0.01, 0); share < 0.9 {
+		t.Errorf("%.2f of the packets are repeated", share)
+	}
+	if share := repeatedOnRadio(0.1, 0.02); share < 0.85 {
+		t.Errorf("with fading and late packets, %.2f of the packets are repeated", share)
+	}
+}
+
+// repeatedOnRadio returns the share of repeated packets on links that lose 1 %. The arguments are the
+// chances that the copy of a lost packet is lost too, and that a round trip is long.
+func repeatedOnRadio(bothLost, late float64) float64 {
 	const packets, links = 300_000, 3
 	random, all := rand.New(rand.NewPCG(1, 2)), &fullLinks{}
 	var repeaters [links]repeater
@@ -146,17 +157,19 @@ func TestRadioLinksKeepTheirCopies(t *testing.T) {
 		r.all = all
 		loss := 0.01
 		if r.on {
-			loss *= loss
+			loss *= bothLost
 			copies++
 		}
 
+		s.LatestRTT = 0
+		if random.Float64() < late {
+			s.LatestRTT = 2 * queueDelay
+		}
 		s.PacketsSent++
 		if random.Float64() < loss {
 			s.BytesLost++
 		}
 		r.update(timeOfPacket(*s, time.Millisecond), *s)
 	}
-	if copies < links*packets*9/10 {
-		t.Errorf("%d of %d packets are repeated", copies, links*packets)
-	}
+	return float64(copies) / (links * packets)
 }
