@@ -22,12 +22,16 @@ const (
 	bulkQueue = 100 * time.Millisecond
 	// leastWindow is how many bytes they may send in a round trip, however long the queue is.
 	leastWindow = 4 << 10
+	// firstRate is the least speed at the start, in bytes per second. Even a thin link carries it.
+	firstRate = 20_000
 	// leastPeriod takes the place of shorter round trips: a thin link needs that long to show a queue.
 	leastPeriod = 75 * time.Millisecond
 	// mostGrowth limits the factor by which the window grows in one period. Once a queue shows,
 	// lateGrowth does, since the queue is longer by then than the last round trip says. It also does
 	// for bulkIdle after too long a queue, or each empty moment would cause an overshoot.
 	mostGrowth, lateGrowth = 4.0, 1.25
+	// Until then it about doubles even on a long path, as QUIC's does, since questions have only seconds.
+	earlyGrowth = 2.0
 	// bulkIdle is after how long a pause the window is outdated.
 	bulkIdle = 5 * time.Second
 
@@ -57,7 +61,8 @@ func (w *bulkWindow) grant(now time.Time, s quic.ConnectionStats, wanted int) (b
 	period := max(cautiousRTT(s), leastPeriod)
 	switch {
 	case now.Sub(w.next) > bulkIdle:
-		w.window = leastWindow
+		w.window = max(leastWindow, firstRate*s.MinRTT.Seconds())
+		w.foreign = max(w.foreign, headroom(s))
 		w.lastRoom = now
 		w.began, w.sent = now, 0
 	case now.Sub(w.began) >= period:
@@ -74,22 +79,22 @@ func (w *bulkWindow) grant(now time.Time, s quic.ConnectionStats, wanted int) (b
 
 // resize moves the window towards the size that causes just the allowed delay.
 func (w *bulkWindow) resize(now time.Time, s quic.ConnectionStats, period time.Duration) {
-	w.foreign = min(w.foreign, max(0, s.SmoothedRTT-s.MinRTT))
+	w.foreign = min(w.foreign, foreignDelay(s))
 	if now.Sub(w.lastRoom) > foreignAfter {
-		w.foreign = min(max(0, s.SmoothedRTT-s.MinRTT), mostForeign)
+		w.foreign = foreignDelay(s)
 	}
 	allowed := s.MinRTT + w.foreign + min(max(bulkQueue, s.MinRTT), 2*bulkQueue)
 
 	rtt := cautiousRTT(s)
-	growth := mostGrowth
-	if rtt > s.MinRTT+w.foreign+bulkQueue/4 || now.Sub(w.lastFull) < bulkIdle {
-		growth = lateGrowth
+	factor := float64(allowed) / float64(rtt)
+	growth := min(max(factor, earlyGrowth*float64(s.MinRTT)/float64(rtt)), mostGrowth)
+	if rtt > s.MinRTT+bulkQueue/4 || now.Sub(w.lastFull) < bulkIdle {
+		growth = min(factor, lateGrowth)
 	}
 
 	used := float64(w.sent) * float64(period) / float64(now.Sub(w.began))
-	factor := float64(allowed) / float64(rtt)
 	if factor >= 1 { // a window that is not used neither grows nor shrinks
-		w.window = max(w.window, min(w.window, used)*min(growth, factor))
+		w.window = max(w.window, min(w.window, used)*growth)
 	} else { // the next period will show the same queue again, so go half the way
 		w.window = max(leastWindow, min(w.window, 2*used)*math.Sqrt(factor))
 		w.lastFull = now
@@ -97,6 +102,20 @@ func (w *bulkWindow) resize(now time.Time, s quic.ConnectionStats, period time.D
 	if w.window > leastWindow {
 		w.lastRoom = now
 	}
+}
+
+// foreignDelay returns how much of the present delay may count as part of the path.
+func foreignDelay(s quic.ConnectionStats) time.Duration {
+	return min(max(0, s.SmoothedRTT-s.MinRTT), mostForeign)
+}
+
+// headroom returns the foreign delay with which answers begin. A delay near bulkQueue would otherwise
+// hold the window just above its least size, where it neither grows nor is seen to starve.
+func headroom(s quic.ConnectionStats) time.Duration {
+	if (foreignDelay(s) - bulkQueue).Abs() < bulkQueue/4 {
+		return bulkQueue / 2
+	}
+	return 0
 }
 
 // cautiousRTT returns a round-trip time that rises at once and falls slowly. By the latest sample
