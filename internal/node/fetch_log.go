@@ -33,6 +33,8 @@ const (
 	// targetLasts is for how many ns the round that a peer names at the start counts as current. After
 	// a longer read the cluster has moved on, which a muted node does not see.
 	targetLasts = int64(2 * time.Second)
+	// leastGain is by how much a peer's log must reduce this node's lag in each fetchLimit.
+	leastGain = fetchLimit / 10
 )
 
 // Reasons to stop reading a peer's log.
@@ -50,7 +52,7 @@ func (f *fetcher) readLogs(ctx context.Context) {
 		if !f.needsLog() || ctx.Err() != nil {
 			return
 		}
-		if err := f.readLogUntilCurrent(ctx, peer); err != nil {
+		if err := f.readLogWhileGaining(ctx, peer); err != nil {
 			f.node.cfg.Logger.Debug("log of a peer cannot be read", f.node.memberField(peer), zap.Error(err))
 		}
 	}
@@ -62,12 +64,25 @@ func (f *fetcher) needsLog() bool {
 	return !f.node.lacksState() && (f.lost() || f.installed.Load())
 }
 
+// readLogWhileGaining stays with a peer for as long as this node gains on the cluster, since a new
+// checkpoint would only lead to an equally long log. The peer cannot forge the consensus time.
+func (f *fetcher) readLogWhileGaining(ctx context.Context, peer int) error {
+	for {
+		before := f.node.applied.Time.Load()
+		err := within(ctx, fetchLimit, func(ctx context.Context) error { return f.readLogUntilCurrent(ctx, peer) })
+		gain := time.Duration(f.node.applied.Time.Load()-before) - fetchLimit
+		if !errors.Is(err, errTooLong) || gain < leastGain {
+			return err
+		}
+	}
+}
+
 // readLogUntilCurrent reads a peer's log repeatedly, until this node is active or no longer far behind. Under load the peer writes so
 // much during one long read that gossip alone could not close the gap.
 func (f *fetcher) readLogUntilCurrent(ctx context.Context, peer int) error {
 	for {
 		before := f.node.driverStatus.Load().Pending
-		err := within(ctx, fetchLimit, func(ctx context.Context) error { return f.resumeLog(ctx, peer) })
+		err := f.resumeLog(ctx, peer)
 		if err != nil && !errors.Is(err, errPassed) {
 			return err
 		}

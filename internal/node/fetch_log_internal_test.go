@@ -11,11 +11,13 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/foxmq/foxmq/internal/consensus/driver"
 	"github.com/foxmq/foxmq/internal/consensus/event"
 	"github.com/foxmq/foxmq/internal/node/transfer"
 	"github.com/foxmq/foxmq/internal/util/codec"
+	"github.com/foxmq/foxmq/internal/util/pace"
 )
 
 // wireEvent returns the encoding of an event that the node made, born in that round.
@@ -312,4 +314,66 @@ func FuzzPiece(f *testing.F) {
 			more = goesOn
 		}
 	})
+}
+
+// slowLog is an answer in which each event takes a second, and advances the node by a round.
+type slowLog struct {
+	ctx     context.Context
+	node    *Node
+	block   []byte
+	events  int           // how many are left
+	advance time.Duration // of the consensus time, for each event
+}
+
+func (l *slowLog) Read(b []byte) (int, error) {
+	if !pace.Sleep(l.ctx, time.Second) {
+		return 0, l.ctx.Err()
+	}
+	if l.events == 0 {
+		return copy(b, []byte{0}), nil
+	}
+
+	l.events--
+	status := *l.node.driverStatus.Load()
+	status.Pending++
+	l.node.driverStatus.Store(&status)
+	l.node.applied.Time.Add(int64(l.advance))
+	return copy(b, l.block), nil
+}
+
+func TestLogIsReadWhileTheNodeGains(t *testing.T) {
+	const patience = fetchLimit * 3 / 2
+	for name, c := range map[string]struct {
+		events        int // in each answer
+		advance, want time.Duration
+	}{
+		"a long log":                {1e6, 2 * time.Second, patience},
+		"a log that is too slow":    {1e6, time.Second, fetchLimit},
+		"many short, too slow logs": {farBehind, time.Second / 2, fetchLimit},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			n, peers, heard := lostNode(t, nil)
+			defer heard()
+
+			e := &event.Event{Seq: 1, BirthRound: 6, Payload: codec.AppendBlock(nil, make([]byte, transfer.MinRate))}
+			if err := errors.Join(e.Seal(n.domain), e.Sign(n.cfg.Key)); err != nil {
+				t.Fatal(err)
+			}
+			peers.log = func(ctx context.Context, peer int) (io.ReadCloser, error) {
+				if peer != 1 {
+					return nil, errNothing
+				}
+				log := &slowLog{ctx, n, codec.AppendBlock(nil, e.Append(nil)), c.events, c.advance}
+				return io.NopCloser(io.MultiReader(bytes.NewReader(logOf(9)[:1]), log)), nil
+			}
+
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			start := time.Now()
+			n.fetcher.readLogs(ctx)
+			if took, percent := time.Since(start), n.fetcher.progress.Load().Percent(); took != c.want || percent == 100 {
+				t.Errorf("%s: ended after %v, at %d %%", name, took, percent)
+			}
+		})
+	}
 }

@@ -24,8 +24,9 @@ type Progress struct {
 	Done  atomic.Uint64
 }
 
-// Percent returns the part that has been read.
-func (p *Progress) Percent() int { return int(min(100, 100*p.Done.Load()/p.Total)) }
+// Percent returns the part that has been read. It stays below 100, which means that nothing is being
+// fetched: records must still be verified, and under load a log goes on beyond its Total.
+func (p *Progress) Percent() int { return int(min(99, 100*p.Done.Load()/p.Total)) }
 
 // Bounds on a key, a value and all records together, in bytes. A record is copied several times on
 // its way to the disk, before it can be checked, so its bounds are not far above the real sizes.

@@ -26,6 +26,9 @@ const (
 	// firstRest is how long a rival is not tried against a peer that it has beaten. The time doubles
 	// with each win, so a liar that is fast only in samples cannot end every transfer.
 	firstRest = time.Minute
+	// restShare: the rest also lasts so many times as long as the answer had run, or that liar could
+	// end many long transfers just before they are complete.
+	restShare = 10
 )
 
 // ErrOutrun means that an answer was given up for a rival. It wraps ErrStalled.
@@ -56,11 +59,12 @@ func (r *Rivals) Long(ctx context.Context, via Requester, peer int, rivals []int
 		return answer, err
 	}
 
+	began := time.Now()
 	first := rand.IntN(len(rivals))
 	answer.race = &race{rivals: len(rivals), sample: func(turn int, rate float64) {
 		p := pairing{peer, rivals[(first+turn)%len(rivals)]}
 		if !r.resting(p) && keepsRate(answer.ctx, via, p.rival, lead*rate) {
-			r.recordWin(p)
+			r.recordWin(p, time.Since(began))
 			answer.cancel(ErrOutrun)
 		}
 	}}
@@ -73,14 +77,14 @@ func (r *Rivals) resting(p pairing) bool {
 	return time.Now().Before(r.rests[p].until)
 }
 
-func (r *Rivals) recordWin(p pairing) {
+func (r *Rivals) recordWin(p pairing, wasted time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
 	if r.rests == nil {
 		r.rests = map[pairing]rest{}
 	}
-	length := max(firstRest, 2*r.rests[p].length)
+	length := max(firstRest, 2*r.rests[p].length, restShare*wasted)
 	r.rests[p] = rest{length, time.Now().Add(length)}
 }
 

@@ -72,3 +72,34 @@ func TestFastSamplesCannotEndEveryTransfer(t *testing.T) {
 		t.Error("no transfer was completed")
 	})
 }
+
+// lateRival is like its speeds, but refuses samples before a time.
+type lateRival struct {
+	speeds
+	from time.Time
+}
+
+func (l lateRival) Request(ctx context.Context, peer int, request []byte) (io.ReadCloser, error) {
+	if request[0] == AskSample && time.Now().Before(l.from) {
+		return nil, errors.ErrUnsupported
+	}
+	return l.speeds.Request(ctx, peer, request)
+}
+
+func TestLateSampleEndsOnlyOneLongTransfer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r Rivals
+		for _, want := range []error{ErrOutrun, nil} {
+			peers := lateRival{speeds{10_000, 1e7}, time.Now().Add(5 * time.Minute)}
+			answer, err := r.Long(t.Context(), peers, 0, []int{1}, &LogRequest{})
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			if _, err := io.CopyN(io.Discard, answer, 600*10_000); !errors.Is(err, want) {
+				t.Errorf("got %v, want %v", err, want)
+			}
+			answer.Close()
+		}
+	})
+}
