@@ -1,9 +1,13 @@
 package upgrade
 
 import (
+	"encoding/json"
+	"net/http"
 	"testing"
 
+	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/test/cluster"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // A node that has lost its data fetches a checkpoint from nodes of the other program: one of the release from three of
@@ -46,4 +50,34 @@ func fetch(t *testing.T, c *cluster.Cluster, node int) {
 	c.Restart(node)
 	c.WaitReady(node)
 	c.Nodes[node].ExpectSaidOnce("starting again from a checkpoint of the cluster")
+}
+
+// A node fills the gap before a fetched checkpoint although all its peers run the other program.
+func TestHistoryFromTheOtherProgram(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, from release) {
+		if from.level == 1 {
+			t.Skip("this release keeps no history")
+		}
+		t.Run("serves", func(t *testing.T) { fetchHistory(t, from.Program, cluster.Program{}) })
+		t.Run("fetches", func(t *testing.T) { fetchHistory(t, cluster.Program{}, from.Program) })
+	})
+}
+
+func fetchHistory(t *testing.T, server, fetcher cluster.Program) {
+	c := cluster.New(t, cluster.Config{
+		Nodes: 4, Programs: []cluster.Program{server, server, server, fetcher}, Flags: []string{"--keep-stream", "1h"},
+	})
+	c.Flood(0)
+	fetch(t, c, 3)
+
+	kept := func(n *cluster.Node) (k admin.Kept) {
+		_, answer := n.Request(n.Token(), http.MethodGet, "/v1/stream", nil)
+		kit.Must(t, json.Unmarshal(answer, &k))
+		return k
+	}
+	kit.Await(t, "a history without gaps", func() bool {
+		got, want := kept(c.Nodes[3]).Ranges, kept(c.Nodes[0]).Ranges
+		return len(got) == 1 && len(want) == 1 && got[0].First <= want[0].First
+	})
 }
