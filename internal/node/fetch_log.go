@@ -127,6 +127,11 @@ func (f *fetcher) readLog(ctx context.Context, peer int) error {
 	if err != nil {
 		return err
 	}
+	if !f.needsLog() && target < before.Pending+farBehind {
+		// A log begins with rounds that this node has. On a thin link, the gap would grow again meanwhile.
+		return errPassed
+	}
+
 	n.cfg.Logger.Info("reading the log of a peer", n.memberField(peer), zap.Uint64("round", before.Pending),
 		zap.Uint64("to_round", target))
 	r := &logReader{

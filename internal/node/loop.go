@@ -134,6 +134,7 @@ func (l *loop) readInputs() {
 	l.dropPurged()
 	l.updateHold()
 	l.watchDelays(now)
+	l.driver.ForcePause(l.node.switcher.learnerPause.needed.Load())
 	if l.node.recovery.Founded() {
 		l.driver.Found(now)
 	}

@@ -38,6 +38,8 @@ type switcher struct {
 	lastLogged []membership.Proposal    // the proposals that were last logged; only run uses it
 	learners   Transport                // reaches the learners that were last admitted; only run uses it
 	since      time.Time                // when the wait for votes on the end of the graph began; only run uses it
+
+	learnerPause learnerPause
 }
 
 // graphEnd describes the end of the current list's hashgraph, as computed from this node's own state.
@@ -89,6 +91,7 @@ func (s *switcher) run(ctx context.Context) error {
 			return err
 		}
 		s.admitLearners()
+		s.watchLearners()
 		s.askLearner(ctx)
 		if s.node.cfg.Now() > s.node.switchedAt+previousFeedKept {
 			s.node.previousFeed.Store(nil)

@@ -11,6 +11,7 @@ import (
 	"github.com/foxmq/foxmq/internal/admin"
 	"github.com/foxmq/foxmq/internal/cluster/membership"
 	"github.com/foxmq/foxmq/internal/util/pace"
+	"github.com/foxmq/foxmq/test/kit"
 )
 
 // The buffers of a link: three packets, and far more than an event may wait.
@@ -133,7 +134,7 @@ func TestTransferLeavesRoomForClients(t *testing.T) {
 
 		c.expectOneCheckpoint()
 		for i, h := range c.hosts {
-			c.atMost("longest wait of a client", loads[i].take().longest.Seconds(), 3)
+			c.atMost("longest wait of a client", loads[i].take().longest.Seconds(), 4)
 			c.atMost("stale events", float64(c.nodeStatus(h).StaleEvents-stale[h]), 0)
 		}
 	})
@@ -143,13 +144,39 @@ func TestTransferLeavesRoomForClients(t *testing.T) {
 func TestTransferLetsANewcomerJoin(t *testing.T) {
 	onThinnestLink(t, smallBuffer, func(c *thinCluster) {
 		c.publishEvery(4*time.Second, 10_000, c.strong)
-
-		s := &storm{life: c.life}
-		newcomers := []membership.Member{s.newMember(), s.newMember()}
-		for _, h := range c.hosts[4:] {
-			c.network.limit(h, c.link, c.link)
-		}
-		s.change(s.nextList([]int{2, 3}, newcomers), trouble{})
-		c.awaitReady()
+		c.replaceTwoByThinNodes(0)
 	})
+}
+
+// Without a pause, the rounds for these messages take more than the newcomers' links.
+func TestTransferDoesNotOutrunANewcomer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes minutes of virtual time")
+	}
+	runThin(t, bandwidth{kbits: 256}, 2*time.Millisecond, func(c *thinCluster) {
+		c.check(c.dial(c.strong).Publish(c.ctx, "state", make([]byte, 300_000), 1, true))
+		c.publishEvery(time.Second/5, 32, c.strong)
+		c.replaceTwoByThinNodes(10 * time.Minute)
+	})
+}
+
+// replaceTwoByThinNodes allows the change so much more time than a life does.
+func (c *thinCluster) replaceTwoByThinNodes(patience time.Duration) {
+	s := &storm{life: c.life}
+	newcomers := []membership.Member{s.newMember(), s.newMember()}
+	for _, h := range c.hosts[4:] {
+		c.network.limit(h, c.link, c.link)
+	}
+
+	s.running.Go(func() {
+		kit.Comes(patience, func() bool {
+			c.sleep(time.Second)
+			status, err := c.strong.status()
+			return err == nil && status.Node.List.Number == 2
+		})
+	})
+
+	s.change(s.nextList([]int{2, 3}, newcomers), trouble{})
+	c.awaitReady()
+	c.t.Logf("ready after %v", time.Since(c.began))
 }

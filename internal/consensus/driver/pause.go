@@ -54,6 +54,7 @@ type pacing struct {
 	debt     int64  // after the last own event
 	added    uint64 // window.added at that event
 	at       int64  // when it was made
+	forced   bool   // see Driver.ForcePause
 	payload  meter  // of all inserted events
 }
 
@@ -127,11 +128,18 @@ func (d *Driver) measureLateness(peer int, own uint64) {
 	d.setPause()
 }
 
+// ForcePause with true keeps the longest pause from the next own event on, for a slow reader of the
+// events that is not a member.
+func (d *Driver) ForcePause(forced bool) { d.pacing.forced = forced }
+
 // setPause sets the pause to the longest that a peer needs.
 func (d *Driver) setPause() {
 	d.pacing.payload.update(d.window.added, d.time, payloadSpan)
 
 	longest := int64(0)
+	if d.pacing.forced {
+		longest = maxPause
+	}
 	for p := range d.peers {
 		longest = max(longest, d.pauseFor(p))
 	}
