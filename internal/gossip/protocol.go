@@ -62,7 +62,8 @@ func inProtocol(m *event.Message, protocol int) *event.Message {
 	}
 
 	older := *m
-	older.Limit, older.Capacity, older.Reply, older.NoPush = 0, 0, false, false
+	older.Limit, older.Capacity = 0, 0
+	older.Reply, older.NoPush, older.Stalled = false, false, false
 	older.Outlines = m.Outlines && protocol >= 4
 	return &older
 }

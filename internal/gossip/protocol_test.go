@@ -32,7 +32,7 @@ func TestNewProgramsSpeakTheNewProtocol(t *testing.T) {
 }
 
 func TestOlderProgramsGetOnlyWhatTheyKnow(t *testing.T) {
-	newest := event.Message{Outlines: true, Limit: 1, Reply: true, Capacity: 2, NoPush: true}
+	newest := event.Message{Outlines: true, Limit: 1, Reply: true, Capacity: 2, NoPush: true, Stalled: true}
 	for protocol, known := range map[string]event.Message{
 		protocol2: {}, protocol3: {}, protocol4: {Outlines: true}, protocol5: newest,
 	} {

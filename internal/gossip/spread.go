@@ -20,7 +20,7 @@ const (
 	spreadFor = time.Minute
 )
 
-// spreader is the state of that for one link. Only the link's sending goroutine uses it.
+// spreader spreads the messages of one link. Only the link's sending goroutine uses it.
 type spreader struct {
 	lost  uint64    // bytes, at the last step
 	until time.Time // when spreading ends

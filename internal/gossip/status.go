@@ -51,7 +51,7 @@ type PeerStatus struct {
 	Addr       string // the address in the address book
 	Connected  bool
 	For        time.Duration // time since the peer last connected or disconnected
-	Protocol   int           // version of foxmq-gossip, 2 to 4; 0 if not connected
+	Protocol   int           // version of foxmq-gossip, 2 to 5; 0 if not connected
 	RemoteAddr string        // the address of the connection; "" if not connected
 	RTT        time.Duration // smoothed round-trip time, 0 if unknown
 	MinRTT     time.Duration // shortest round-trip time of the connection, 0 if unknown

@@ -24,8 +24,9 @@ const (
 	// idleEach extra bytes, for the time that it takes to verify its signature.
 	idleLog  = 512 << 20
 	idleEach = 4 << 10
-	// farBehind is a number of rounds with two uses. The node stops reading a log whose events are this much older than those it needs, which
+	// farBehind is a number of rounds with three uses. The node stops reading a log whose events are this much older than those it needs, which
 	// happens when gossip has brought newer ones. It also asks for a log again if the last read advanced it by this many rounds.
+	// And it leaves a smaller gap to gossip.
 	farBehind = 64
 	// activePatience is how long, in ns, a node must have been active (making events, or only waiting for permission to) before it stops
 	// reading a log. With Config.Prove, a node that makes events waits instead until one of its transactions is ordered.
@@ -42,6 +43,7 @@ var (
 	errForged = errors.New("an event is not signed by its creator")
 	errOld    = errors.New("an event is older than requested")
 	errIdle   = errors.New("the peer's log completes no round")
+	errNear   = errors.New("the rest of the gap is left to gossip")
 	errPassed = errors.New("this node is already past the peer's log")
 )
 
@@ -103,7 +105,7 @@ func (f *fetcher) readLogUntilCurrent(ctx context.Context, peer int) error {
 // resumeLog reads a peer's log across broken connections. Often no other peer has kept that log.
 func (f *fetcher) resumeLog(ctx context.Context, peer int) error {
 	final := func(err error) bool {
-		reasons := []error{errForged, errOld, errIdle, errPassed, codec.ErrMalformed, event.ErrMalformed}
+		reasons := []error{errForged, errOld, errIdle, errPassed, errNear, codec.ErrMalformed, event.ErrMalformed}
 		return slices.ContainsFunc(reasons, func(reason error) bool { return errors.Is(err, reason) })
 	}
 	return resume(ctx, final, func() (began bool, err error) {
@@ -129,7 +131,7 @@ func (f *fetcher) readLog(ctx context.Context, peer int) error {
 	}
 	if !f.needsLog() && target < before.Pending+farBehind {
 		// A log begins with rounds that this node has. On a thin link, the gap would grow again meanwhile.
-		return errPassed
+		return errNear
 	}
 
 	n.cfg.Logger.Info("reading the log of a peer", n.memberField(peer), zap.Uint64("round", before.Pending),

@@ -20,6 +20,7 @@ type learnerPause struct {
 	// Only switcher.run uses these.
 	since  int64 // since when a connected learner has not been ready; 0: there is none
 	fullAt int64 // when the link of such a learner was last full
+	logged int64 // the value of since for which the pause was logged
 }
 
 // watchLearners decides whether a learner needs the pause.
@@ -35,7 +36,14 @@ func (s *switcher) watchLearners() {
 		p.fullAt = now
 	}
 
-	p.needed.Store(p.since > 0 && now > p.since+learnerPatience && now < p.fullAt+learnerPatience)
+	// After fetchLimit, its link is taken to be too thin for the payload itself.
+	waited := now - p.since
+	needed := p.since > 0 && waited > learnerPatience && waited < int64(fetchLimit) && now < p.fullAt+learnerPatience
+	if needed && p.logged != p.since {
+		p.logged = p.since
+		s.node.cfg.Logger.Info("pausing between events, so that a new member on a thin link can catch up")
+	}
+	p.needed.Store(needed)
 }
 
 // queuesOfUnreadyLearners returns the delay on the link of each connected learner that has not caught up.

@@ -133,7 +133,7 @@ func TestTransferLeavesRoomForClients(t *testing.T) {
 		c.awaitHistory()
 
 		c.expectOneCheckpoint()
-		for i, h := range c.hosts {
+		for i, h := range c.hosts { // waits reach 2 to 3 s here; behind a full buffer, each of several hops would take seconds
 			c.atMost("longest wait of a client", loads[i].take().longest.Seconds(), 4)
 			c.atMost("stale events", float64(c.nodeStatus(h).StaleEvents-stale[h]), 0)
 		}
@@ -168,7 +168,7 @@ func (c *thinCluster) replaceTwoByThinNodes(patience time.Duration) {
 		c.network.limit(h, c.link, c.link)
 	}
 
-	s.running.Go(func() {
+	s.running.Go(func() { // the time limit of change begins when this has ended
 		kit.Comes(patience, func() bool {
 			c.sleep(time.Second)
 			status, err := c.strong.status()

@@ -113,7 +113,7 @@ func (w readings) pause() (seconds float64, members []int) {
 		}
 		pause += r.node.Pause / time.Duration(len(w)-1)
 		for _, p := range r.node.Peers {
-			if p.Connected {
+			if p.Connected && p.Late > r.node.Pause { // otherwise the pause is for somebody else, such as a newcomer
 				late[p.Member] += p.Late
 				latest = max(latest, late[p.Member])
 			}

@@ -57,6 +57,7 @@ type connection struct {
 	request  request
 	passed   uint64 // the peer's own events up to this sequence number have arrived, or will not come unasked
 	noPush   bool   // it wants events only on request
+	stalled  bool   // it reports that it decides no rounds
 }
 
 // send adds a message to the next Ready.

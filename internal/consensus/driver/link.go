@@ -23,6 +23,8 @@ const (
 	peakKept = 20e9
 	// leastQueued is how many bytes of a peer must wait in the network for this node's link to count as busy.
 	leastQueued = 1 << 10
+	// blockingMessage is after how many ns a message that is still arriving makes its sender late.
+	blockingMessage = 150e6
 	// slowMessage is after how many ns a message that is still arriving explains why no round is decided.
 	slowMessage = 2e9
 	// longestExcuse bounds, in ns, how long a busy link postpones anything. The largest event of a
@@ -93,7 +95,7 @@ func (d *Driver) readLinks() {
 		if p.link.Received > p.received.total {
 			p.heardAt = d.time
 		}
-		if p.link.Reading > flightQueue && p.heardAt == d.time { // its confirmations wait behind that
+		if p.link.Reading > blockingMessage && p.heardAt == d.time { // its confirmations wait behind that
 			d.measureLateness(i, p.late.has)
 		}
 		total += p.link.Received - min(p.received.total, p.link.Received)
@@ -191,5 +193,6 @@ func (d *Driver) tipsFor(peer int) *event.Message {
 		Boot:     !d.boot.active,
 		Capacity: d.capacity(),
 		NoPush:   crowded && d.mustCatchUp(),
+		Stalled:  d.time >= max(d.decidedAt, d.idleAt)+stallTimeout,
 	}
 }

@@ -70,11 +70,14 @@ func TestAWithheldEventIsFetched(t *testing.T) {
 	for name, liar := range map[string]struct {
 		wrongTip bool
 		sendsFor int64 // ns for which it sends an endless message at 1 MB/s
+		queue    int64
+		helpsFor int64 // ns for which it goes on with nodes 0 and 2, so that they get ahead of node 1
 		within   int64
 	}{
-		"it names another creator": {true, 0, 100 * ms},
-		"it dies within a message": {false, 3e9, 500 * ms},
-		"it keeps the link busy":   {false, never, 2e9},
+		"it names another creator":  {wrongTip: true, queue: 2 * ms, within: 100 * ms},
+		"it dies within a message":  {sendsFor: 3e9, queue: 2 * ms, within: 500 * ms},
+		"it keeps the link busy":    {sendsFor: never, queue: 100 * ms, within: 3500 * ms},
+		"it first helps the others": {sendsFor: never, queue: 100 * ms, helpsFor: 30 * ms, within: 3500 * ms},
 	} {
 		c, load := startLinked(t, 3000) // too large for outlines
 		c.cut[3] = true
@@ -82,7 +85,7 @@ func TestAWithheldEventIsFetched(t *testing.T) {
 		for _, n := range c.nodes[1:3] {
 			n.cfg.Link = func(peer int) Link {
 				l := fastLink
-				l.Queue = 2 * ms
+				l.Queue = liar.queue
 				if peer == 3 && liar.sendsFor > 0 {
 					l.Reading, l.Received = ms, uint64(min(c.now-began, liar.sendsFor)/1000)
 				}
@@ -91,7 +94,12 @@ func TestAWithheldEventIsFetched(t *testing.T) {
 		}
 		c.run(3e9)
 
+		c.cut[3] = liar.helpsFor == 0
+		c.route = func(l *letter) bool { return l.from != 3 || l.to != 1 }
 		c.submit(3, 1)
+		c.offer(load, 1, liar.helpsFor)
+		c.cut[3] = true
+
 		withheld, ordered := c.nodes[3].Own(), c.ordered[1]
 		for to := 1; liar.wrongTip && to < 3; to++ {
 			c.tell(3, to, &event.Message{Tips: []event.Tip{{Creator: 0, Seq: 1 << 60, ID: withheld.ID()}}})

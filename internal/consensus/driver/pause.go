@@ -50,7 +50,7 @@ type lateness struct {
 // Each own event adds a debt of worthwhilePayload bytes. That much payload of any member pays for it, and
 // so does one interval. An event may be made while less than unpausedEvents are unpaid.
 type pacing struct {
-	interval int64  // ns that the latest peer needs between own events
+	interval int64  // ns that the slowest peer needs between own events
 	debt     int64  // after the last own event
 	added    uint64 // window.added at that event
 	at       int64  // when it was made
@@ -92,7 +92,7 @@ func (d *Driver) confirm(peer int, own uint64) {
 func (d *Driver) confirmTips(peer int, m *event.Message) {
 	p := &d.peers[peer]
 	p.late.capacity = int64(m.Capacity)
-	p.noPush = m.NoPush
+	p.noPush, p.stalled = m.NoPush, m.Stalled
 
 	own := uint64(0)
 	for _, t := range m.Tips {

@@ -13,6 +13,8 @@ const (
 	replyTime = 500e6
 	// leastReply is the smallest limit on a reply in bytes, and the first one.
 	leastReply = 16 << 10
+	// replyGrowth bounds the limit as a multiple of the last reply.
+	replyGrowth = 8
 	// replyKept is for how many ns a higher limit stays valid without being measured again.
 	replyKept = 5e9
 	// A peer whose replies are slowerFactor times slower than another's is not asked for a while.
@@ -109,7 +111,7 @@ func (d *Driver) recordReply(from int, events []*event.Event) {
 	p := &d.peers[from]
 	r := &p.request
 	took, allowed := d.time-r.at, replyTime+2*d.roundTrip(from)
-	fits := int(min(scale(int64(bytes), allowed, took), flightGrowth*int64(bytes), int64(d.limits.MessageBytes)))
+	fits := int(min(scale(int64(bytes), allowed, took), replyGrowth*int64(bytes), int64(d.limits.MessageBytes)))
 	if took > allowed || fits >= d.replyLimit(from)/2 {
 		r.limit, r.limitAt = fits, d.time
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/foxmq/foxmq/internal/consensus/event"
+	"github.com/foxmq/foxmq/internal/util/container"
 )
 
 // A missing event may be on its way, as a push of its creator or in the reply to an earlier request.
@@ -91,10 +92,16 @@ func (d *Driver) busyTransit() int64 {
 
 	l := &d.downlink
 	most := int64(longestExcuse)
-	if d.boot.active && !d.peersAhead(1) { // the others may be waiting for this node
+	if d.mayBeAwaited() {
 		most = stallTimeout
 	}
 	return min(busyBytes*1e9/max(1, l.rate), busyQueues*l.busyQueue, most)
+}
+
+// mayBeAwaited reports whether the other members may be unable to go on without this node.
+func (d *Driver) mayBeAwaited() bool {
+	stalled := container.Count(d.peers, func(p peer) bool { return p.stalled })
+	return stalled > d.faults || d.boot.active && !d.peersAhead(1)
 }
 
 // reading reports whether a message is arriving that may be slow because of this node's link.

@@ -69,7 +69,7 @@ func (u *uplink) land(f flight, now int64) {
 	took := now - f.at
 	if f.alone && u.probing {
 		u.probing = false
-		if took <= u.allowed() { // it is the size
+		if took <= u.allowed() { // so the other flights were slow because of their size
 			u.probeAt = now + probeEvery
 		}
 	}

@@ -205,7 +205,7 @@ func TestASmallEventKeepsNoMessage(t *testing.T) {
 // An encoding is canonical: what decodes encodes to the same bytes.
 func FuzzDecodeMessage(f *testing.F) {
 	f.Add((&Message{Boot: true}).Append(nil))
-	f.Add((&Message{Events: lattice(f, 2), Reply: true, Limit: 1, Capacity: 2, NoPush: true}).Append(nil))
+	f.Add((&Message{Events: lattice(f, 2), Reply: true, Limit: 1, Capacity: 2, Stalled: true}).Append(nil))
 	f.Add((&Message{Events: []*Event{sample(f)}, Want: []ID{{1}}, Tips: []Tip{{Creator: 1, Seq: 2}}}).Append(nil))
 	f.Add((&Message{Events: []*Event{sample(f)}, Outlines: true}).Append(nil))
 	f.Add((&Message{Answer: true, Votes: []Vote{{Creator: 2, Round: 64}, {Creator: 255, Round: 1 << 63}}}).Append(nil))

@@ -25,7 +25,7 @@ const (
 	flagOutlines
 	flagReply
 	flagNoPush
-	flagSizes // Limit and Capacity follow the flags
+	flagSizes // Limit, Capacity and Stalled follow the flags
 	allFlags  = flagBoot | flagAnswer | flagVotes | flagOutlines | flagReply | flagNoPush | flagSizes
 )
 
@@ -74,10 +74,12 @@ type Message struct {
 	Capacity int
 	// NoPush asks the receiver to send events only on request, until a report without this flag.
 	NoPush bool
+	// Stalled means that the sender has transactions to order, but has decided no round for a while.
+	Stalled bool
 }
 
-// IsReport reports whether the message describes its sender: Boot, Capacity and NoPush are valid, and
-// Tips has nothing but tips.
+// IsReport reports whether the message describes its sender: Boot, Capacity, NoPush and Stalled are
+// valid, and Tips has nothing but tips.
 func (m *Message) IsReport() bool { return m.Boot || m.Answer || len(m.Tips) > 0 && len(m.Want) == 0 }
 
 // Append appends the message's encoding.
@@ -101,7 +103,7 @@ func (m *Message) Parts(dst []byte, least int) (parts [][]byte) {
 func (m *Message) flags() byte {
 	return flagIf(m.Boot, flagBoot) | flagIf(m.Answer, flagAnswer) | flagIf(len(m.Votes) > 0, flagVotes) |
 		flagIf(m.Outlines, flagOutlines) | flagIf(m.Reply, flagReply) | flagIf(m.NoPush, flagNoPush) |
-		flagIf(m.Limit > 0 || m.Capacity > 0, flagSizes)
+		flagIf(m.Limit > 0 || m.Capacity > 0 || m.Stalled, flagSizes)
 }
 
 func (m *Message) append(dst []byte, appendPayload func(dst, payload []byte) []byte) []byte {
@@ -118,6 +120,7 @@ func (m *Message) append(dst []byte, appendPayload func(dst, payload []byte) []b
 	if flags&flagSizes != 0 {
 		dst = binary.AppendUvarint(dst, uint64(m.Limit))
 		dst = binary.AppendUvarint(dst, uint64(m.Capacity))
+		dst = append(dst, flagIf(m.Stalled, 1))
 	}
 
 	dst = binary.AppendUvarint(dst, uint64(len(m.Tips)))
@@ -163,7 +166,8 @@ func DecodeMessage(b []byte, domain Domain) (*Message, error) {
 	if flags&flagSizes != 0 {
 		m.Limit = d.count(MaxMessage)
 		m.Capacity = d.count(MaxCapacity)
-		if m.Limit+m.Capacity == 0 {
+		m.Stalled = d.count(1) == 1
+		if m.flags()&flagSizes == 0 {
 			d.Fail("sizes are announced, but zero")
 		}
 	}
