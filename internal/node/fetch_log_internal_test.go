@@ -134,6 +134,17 @@ func TestLogThatLeadsNowhere(t *testing.T) {
 	}
 }
 
+func TestAShortGapIsLeftToGossip(t *testing.T) {
+	for gap, want := range map[uint64]error{farBehind - 1: errNear, farBehind: nil} {
+		n, _, heard := lostNode(t, func(*Node, int) (io.Reader, error) { return bytes.NewReader(logOf(7 + gap)), nil })
+		n.driverStatus.Store(&driver.Status{State: driver.Behind, Pending: 7, Ancient: 5})
+		if err := n.fetcher.readLog(t.Context(), 1); !errors.Is(err, want) {
+			t.Errorf("%d rounds: %v", gap, err)
+		}
+		heard()
+	}
+}
+
 // TestFollowAsksTheNext: peers are asked until the node takes part.
 func TestFollowAsksTheNext(t *testing.T) { synctest.Test(t, followAsksTheNext) }
 
