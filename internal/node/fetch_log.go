@@ -118,7 +118,7 @@ func (f *fetcher) resumeLog(ctx context.Context, peer int) error {
 // readLog reads the log of a peer to its end, or until this node has caught up.
 func (f *fetcher) readLog(ctx context.Context, peer int) error {
 	n := f.node
-	before := n.driverStatus.Load()
+	before, needed := n.driverStatus.Load(), f.needsLog()
 	answer, err := f.request(ctx, peer, &transfer.LogRequest{Birth: before.Ancient})
 	if err != nil {
 		return err
@@ -129,7 +129,7 @@ func (f *fetcher) readLog(ctx context.Context, peer int) error {
 	if err != nil {
 		return err
 	}
-	if !f.needsLog() && target < before.Pending+farBehind {
+	if !needed && target < before.Pending+farBehind {
 		// A log begins with rounds that this node has. On a thin link, the gap would grow again meanwhile.
 		return errNear
 	}

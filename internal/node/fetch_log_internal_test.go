@@ -197,7 +197,7 @@ func followGoesOn(t *testing.T) {
 	n, peers, heard := lostNode(t, func(n *Node, peer int) (io.Reader, error) {
 		round := min(n.driverStatus.Load().Pending+farBehind, 7+2*farBehind+1)
 		n.driverStatus.Store(&driver.Status{State: driver.Behind, Pending: round, Ancient: 5})
-		return bytes.NewReader(logOf(12, wireEvent(t, n, round))), nil
+		return bytes.NewReader(logOf(round+farBehind, wireEvent(t, n, round))), nil
 	})
 	defer heard()
 	n.fetcher.readLogs(t.Context())
