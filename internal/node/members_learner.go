@@ -154,7 +154,7 @@ func (r *feedReader) read(ctx context.Context, peer int) (tooFar bool, repeated 
 	if err != nil {
 		return transfer.Refused(err, errGone), 0
 	}
-	defer answer.Close()
+	defer func() { _ = answer.Close() }()
 	in := bufio.NewReaderSize(answer, 64<<10)
 	target, err := binary.ReadUvarint(in)
 	reader := &logReader{node: n, peer: peer, birth: p.Ancient, begin: p.Pending, pending: p.Pending}

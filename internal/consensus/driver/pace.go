@@ -56,15 +56,19 @@ const slowPeerDivisor = 12
 // setIntervals computes the intervals between own events from the delays to the connected peers; see Policy.
 func (d *Driver) setIntervals() {
 	delays := make([]int64, 0, usualMembers)
-	for p := range d.peers {
-		if d.peers[p].connected {
-			delays = append(delays, d.peers[p].delay)
+	median, longest := int64(0), int64(0)
+	for i := range d.peers {
+		p := &d.peers[i]
+		if p.connected {
+			delays = append(delays, p.delay)
+		}
+		if p.connected && !p.late.far(d.time) { // the events of a peer that catches up go stale anyway
+			longest = max(longest, p.delay)
 		}
 	}
-	median, longest := int64(0), int64(0)
 	if len(delays) > 0 {
 		slices.Sort(delays)
-		median, longest = delays[len(delays)/2], delays[len(delays)-1]
+		median = delays[len(delays)/2]
 	}
 	d.creator.median = median
 	d.creator.interval = min(max(median*45/100, d.policy.MinInterval), d.policy.MaxInterval)
