@@ -1,6 +1,7 @@
 package lives
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foxmq/foxmq/internal/client"
+	"github.com/foxmq/foxmq/internal/mqtt"
 	"github.com/foxmq/foxmq/internal/node"
 	"github.com/foxmq/foxmq/internal/util/pace"
 )
@@ -24,12 +26,18 @@ type thinCluster struct {
 }
 
 // onThinLinks runs a test with each kind of link.
-func onThinLinks(t *testing.T, test func(*thinCluster)) {
+func onThinLinks(t *testing.T, test func(*thinCluster)) { onLinksWith(t, 100*time.Millisecond, test) }
+
+// onLosslessLinks is for tests that fill the link from the thin node. Where its three connections compete
+// for a small buffer, the figures vary too much for a limit. Lives and benchmarks cover that case.
+func onLosslessLinks(t *testing.T, test func(*thinCluster)) { onLinksWith(t, 3*time.Second, test) }
+
+func onLinksWith(t *testing.T, usualBuffer time.Duration, test func(*thinCluster)) {
 	const ms = time.Millisecond
-	rates, buffers, delays := []int{1000}, []time.Duration{100 * ms}, []time.Duration{ms / 2}
+	rates, buffers, delays := []int{1000}, []time.Duration{usualBuffer}, []time.Duration{ms / 2}
 	if *allLinks {
 		rates = append(rates, 5000, 20_000)
-		buffers = append(buffers, 10*ms, 3000*ms)
+		buffers = []time.Duration{10 * ms, 100 * ms, 3000 * ms}
 		delays = append(delays, 30*ms)
 	}
 
@@ -103,7 +111,7 @@ func (c *thinCluster) atMost(what string, got, limit float64) {
 }
 
 func (c *thinCluster) dial(h *host) *client.Client {
-	conn, err := c.outside.DialContext(c.ctx, "tcp", h.addr(mqttPort))
+	conn, err := h.dialMQTT(c.ctx)
 	c.check(err)
 	dialed, err := client.Connect(c.ctx, conn, client.Options{Inflight: 1000})
 	c.check(err)
@@ -181,7 +189,7 @@ func (c *thinCluster) awaitCurrent() {
 }
 
 func TestThinLinkSendsLargeMessage(t *testing.T) {
-	onThinLinks(t, func(c *thinCluster) {
+	onLosslessLinks(t, func(c *thinCluster) {
 		c.narrow()
 		others, small := c.publishEvery(50*time.Millisecond, 32, c.strong), c.publishEvery(time.Second/5, 32, c.thin)
 		camera := c.dial(c.thin)
@@ -198,18 +206,29 @@ func TestThinLinkSendsLargeMessage(t *testing.T) {
 	})
 }
 
-// The node has measured a fast link, and so sends far too much at first.
+// The node has measured a fast link, and so sends far too much at first. The message then passes twice,
+// and the stall can last for the node timeout.
 func TestThinLinkBeginsUnderLoad(t *testing.T) {
-	onThinLinks(t, func(c *thinCluster) {
+	onLosslessLinks(t, func(c *thinCluster) {
 		c.publishEvery(50*time.Millisecond, 32, c.strong)
-		camera, picture := c.dial(c.thin), make([]byte, c.bytesIn(time.Second))
+		camera := client.NewPublisher(client.Link{Dial: c.thin.dialMQTT})
+		defer camera.Close()
+		picture := mqtt.Publish{Topic: "picture", Payload: make([]byte, c.bytesIn(time.Second)), QoS: 1}
+		publish := func() {
+			ctx, cancel := context.WithTimeout(c.ctx, time.Minute)
+			defer cancel()
+			sent, err := camera.Send(ctx, picture)
+			c.check(err)
+			_, err = sent.Wait(ctx)
+			c.check(err)
+		}
 		c.sleep(2 * time.Second)
-		c.check(camera.Publish(c.ctx, "picture", picture, 1, false))
+		publish()
 
 		c.narrow()
-		began := time.Now()
-		c.check(camera.Publish(c.ctx, "picture", picture, 1, false))
-		c.atMost("times what its bytes need", time.Since(began).Seconds()/c.link.timeFor(3*len(picture)).Seconds(), 3.5)
+		began, needs := time.Now(), c.link.timeFor(3*len(picture.Payload))
+		publish()
+		c.atMost("times what its bytes need", time.Since(began).Seconds()/needs.Seconds(), 12)
 	})
 }
 
@@ -252,7 +271,7 @@ func TestThinLinkCatchesUp(t *testing.T) {
 }
 
 func TestThinLinkSlowsItsPublishers(t *testing.T) {
-	onThinLinks(t, func(c *thinCluster) {
+	onLosslessLinks(t, func(c *thinCluster) {
 		const size, lasts = 1000, 20 * time.Second
 		c.narrow()
 		load := c.publishEvery(c.link.timeFor(3*size)/2, size, c.thin)

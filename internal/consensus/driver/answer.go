@@ -60,7 +60,7 @@ func (d *Driver) eventsToAnswer(peer int, m *event.Message) (list []*vertex) {
 		if !explicit && (v.known.has(peer) || keepsUp && v.ancient) {
 			return false
 		}
-		if explicit || !d.wasSent(v, peer) {
+		if (explicit || !d.wasSent(v, peer)) && !d.stillPushing(v, peer) {
 			list = append(list, v)
 		}
 		return true

@@ -152,6 +152,38 @@ func TestNothingIsSentBehindAStaleEvent(t *testing.T) {
 	}
 }
 
+func TestAQueuedEventIsNotSentAgainAtOnce(t *testing.T) {
+	c, load := startLinked(t, heavyPayload)
+	c.nodes[0].cfg.Link = func(int) Link { return Link{Queue: 1e9, Replies: true} }
+	c.cut[0] = true
+	c.offer(load, 1, 10*ms)
+	request := &event.Message{Want: []event.ID{c.nodes[0].Own().ID()}, Limit: 1 << 20}
+
+	for _, after := range []int64{2e9, longestPush} {
+		c.run(after)
+		c.tell(1, 0, request)
+		if sent := c.handed(1) > heavyPayload; sent != (after == longestPush) {
+			t.Errorf("after %d ms: sent is %t", after/ms, sent)
+		}
+	}
+}
+
+func TestThePauseNeedsNoReportFromABlockedPeer(t *testing.T) {
+	c, load := startLinked(t, 100)
+	c.cut[3] = true
+	c.nodes[0].cfg.Link = func(peer int) Link {
+		if peer != 3 {
+			return fastLink
+		}
+		return Link{Reading: 1e9, Received: uint64(c.now / 100e3)} // 10 kB/s
+	}
+
+	c.offer(load, 1, 4e9)
+	if pause := c.nodes[0].Status().Pause; pause != maxPause {
+		t.Errorf("the pause is %d ms", pause/ms)
+	}
+}
+
 func TestCatchingUpWithUnequalPeers(t *testing.T) {
 	for name, route := range map[string]func(*letter) bool{
 		"equal": func(*letter) bool { return true },

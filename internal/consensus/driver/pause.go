@@ -153,7 +153,7 @@ func (d *Driver) pauseFor(peer int) int64 {
 	case !d.peers[peer].connected || d.time >= l.at+pauseKept:
 		return 0
 	case l.far(d.time):
-		return d.catchUpPause(l.capacity)
+		return d.catchUpPause(d.capacityOf(peer))
 	}
 
 	// A weak peer that falls behind says nothing until its next tips. By then, rounds without a pause
@@ -167,6 +167,18 @@ func (d *Driver) pauseFor(peer int) int64 {
 	// Long pauses delay all clients, so the upper half is only for a peer whose events are about to go stale.
 	late = max(0, late-usualLateness)
 	return max(min(late/queuedEvents, maxPause/2), late/(2*queuedEvents))
+}
+
+// capacityOf returns how many bytes per second a peer can receive, or 0 if it is not known to be limited.
+func (d *Driver) capacityOf(peer int) int64 {
+	p := &d.peers[peer]
+	blocked := p.link.Reading > blockingMessage || p.link.Queue > farLateness/2
+	if p.late.capacity > 0 || !blocked {
+		return p.late.capacity
+	}
+
+	// Its link has just become thin, and its report is stuck. It is assumed to receive as fast as it sends.
+	return p.received.recent(d.time) * int64(len(d.peers)-1)
 }
 
 // catchUpPause returns the pause for a peer that catches up, and can receive so many bytes per second.

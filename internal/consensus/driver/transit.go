@@ -51,6 +51,8 @@ const (
 	// A busy link postpones a request while it carries busyBytes, but at most for busyQueues times the
 	// delay in its queue. A faulty peer can so make little of the short delays that any network has.
 	busyBytes, busyQueues = 8 << 20, 256
+	// longestPush is for how many ns a pushed event is assumed to wait in a queue, rather than to be lost.
+	longestPush = 15e9
 	// busyCheck is after how many ns postponed requests are looked at again.
 	busyCheck = 20e6
 )
@@ -66,6 +68,13 @@ func (d *Driver) notePassed(from, creator int, seq uint64) {
 // awaitsPush reports whether the creator of a wanted event may be pushing it.
 func (d *Driver) awaitsPush(w *want) bool {
 	return w.Creator < len(d.peers) && d.peers[w.Creator].connected && d.peers[w.Creator].passed < w.Seq
+}
+
+// stillPushing reports whether a heavy own event is probably queued on its way to a peer.
+func (d *Driver) stillPushing(v *vertex, peer int) bool {
+	p := &d.peers[peer]
+	pushed := v.event.Creator == d.self && v.sent.has(peer) && d.time < v.since+longestPush
+	return pushed && transit(v.event) > 0 && p.link.Queue > usualLateness
 }
 
 // mayBeInTransit reports whether a wanted event may become complete without a request.
