@@ -31,6 +31,15 @@
 // Times are in nanoseconds since 1970 by this node's clock. Backward clock steps are tolerated: timers keep their remaining
 // time.
 //
+// # Files
+//
+//   - Receiving: intake.go, outline.go, and the events themselves in waiting.go and window.go.
+//   - Creating: create.go, roundrobin.go. How often: pace.go, and pause.go for late peers. How large: uplink.go.
+//   - Sending: gossip.go pushes events and tips, and answer.go answers requests.
+//   - Requesting: request.go. When to wait instead: transit.go. How much to ask for: reply.go.
+//   - Measuring: link.go has what the transport reports, and status.go what the caller sees.
+//   - Starting: boot.go, founding.go, own_events.go, replay.go, adopt.go, snapshot_wire.go.
+//
 // # Concurrency
 //
 // A Driver must be used by one goroutine at a time.
