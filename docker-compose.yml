@@ -9,7 +9,7 @@
 #
 #   docker-compose exec node0 /foxmq token show
 #
-# The directory is mounted as a whole, and not its files: of a file that is replaced, a container keeps the old one. So each
+# The whole directory is mounted, because a container does not notice when a mounted file is replaced. So each
 # node sees all keys here; on machines of their own, give each only its key_N.pem.
 version: "2.4"
 
